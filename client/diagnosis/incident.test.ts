@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Incident, incidentLines, incidentText } from "./incident.ts";
+import { type Incident, incidentLines, incidentText, incompleteLines, lineText } from "./incident.ts";
 
 const SINCE = Date.UTC(2026, 11, 21, 3);
 const AT = "2026-12-21T03:00:00.000Z";
@@ -27,6 +27,7 @@ const REPORT: Incident = {
     { id: "3", name: "c", role: "follower", reachable: true },
   ],
   alarms: [{ member: "2", alarm: "nospace" }],
+  down: { count: 0, first: [] },
   failing: { count: 3, first: [{ service: "api", id: "1\n2", status: "critical", output: "timeout", since: SINCE }] },
   held: { count: 1, first: [{ kind: "locks", name: "deploy", owner: "ann", since: SINCE, waiting: 1, deadlock: true }] },
   still: {
@@ -68,4 +69,30 @@ test("the upgrade hold is reported with its end, and with a warning if the upgra
     incidentLines({ ...REPORT, time, upgradeHoldEndsAt: 3_600_000 }).find(({ what }) => what === "upgrade hold");
   expect(lineAt(0)).toMatchObject({ state: "ok", found: expect.stringContaining("ends at 1970-01-01T01:00:00.000Z") as string });
   expect(lineAt(4_000_000)).toMatchObject({ state: "warning", found: expect.stringContaining("not complete") as string });
+});
+
+test("services that are down are bad, also those beyond the list, and one that is out of traffic is a warning", () => {
+  const expired = [{ id: "a", expiredAt: SINCE }];
+  const linesOf = (cause: "critical" | "draining"): string[] =>
+    incidentLines({ ...REPORT, down: { count: 2, first: [{ service: "web", cause, expired, omitted: 4 }] } })
+      .filter(({ found }) => /down|out of traffic/.test(found))
+      .map(lineText);
+  expect(linesOf("critical")).toEqual([
+    `bad     service web: down, because its instances are critical or have expired: a at ${AT}, and 4 more`,
+    "bad     more: 1 other services are down or out of traffic",
+  ]);
+  expect(linesOf("draining")).toEqual([
+    expect.stringMatching(/^warning service web: out of traffic/),
+    expect.stringMatching(/^warning more/),
+  ]);
+});
+
+test("a report says what it has not examined, also that of an earlier release", () => {
+  const { down: _, ...earlier } = REPORT;
+  expect(incompleteLines(REPORT)).toEqual([]);
+  expect(incompleteLines(earlier)).toMatchObject([{ what: "services", state: "warning" }]);
+  expect(incompleteLines({ ...REPORT, incomplete: ["queues", "topics", "services"] }).map(({ found }) => found)).toEqual([
+    expect.stringContaining("older ones may be missing"),
+    expect.stringContaining("not all queues and topics were examined"),
+  ]);
 });

@@ -20,10 +20,10 @@ export interface Incident {
     readonly alarm: string;
     readonly since?: number;
   }[];
-  /** Services without a usable instance. */
+  /** Services without a usable instance. Earlier releases do not look for them. */
   readonly down?: Listed<DownService>;
-  /** The kinds that `still` does not cover completely. */
-  readonly incomplete?: readonly ("queues" | "topics" | "config")[];
+  /** What was not examined completely. */
+  readonly incomplete?: readonly ("queues" | "topics" | "config" | "services")[];
   readonly failing?: Listed<{
     readonly service: string;
     readonly id: string;
@@ -67,6 +67,8 @@ export interface Incident {
   }[];
   /** Apps with a token that has expired or expires within 30 days. */
   readonly expiringApps?: readonly { readonly name?: string; readonly service?: string; readonly expiresAt: number }[];
+  /** Apps whose tokens from before a rotation are still valid. */
+  readonly rotatedApps?: readonly { readonly name?: string; readonly service?: string; readonly expiresAt: number }[];
   /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
   readonly upgradeHoldEndsAt?: number;
   /** Names of reachable members that did not report their settings, backups and leases. */
@@ -161,11 +163,22 @@ const rotateCommand = (name: string | undefined, service: string | undefined): s
   `quorate app rotate ${name ?? "NAME"}${service === undefined ? "" : ` --service ${service}`}`;
 
 /** A line for each app or service whose token needs to be rotated. */
-export function expiringAppLines({ expiringApps = [], time = 0 }: Partial<Incident>): readonly IncidentLine[] {
+export function expiringAppLines({ expiringApps = [], namespace, time = 0 }: Partial<Incident>): readonly IncidentLine[] {
+  const where = namespace === undefined ? "" : ` at the address without /ns/${namespace}`;
   return expiringApps.map(({ name, service, expiresAt }) => ({
     what: holderText(name, service),
     state: expiresAt <= time ? "bad" : "warning",
-    found: `its token ${expiresAt <= time ? "expired" : "expires"} on ${new Date(expiresAt).toISOString().slice(0, 10)}. Run ${rotateCommand(name, service)}`,
+    // The store cannot know which of several tokens is deployed.
+    found: `one of its tokens ${expiresAt <= time ? "expired" : "expires"} at ${exact(expiresAt)}. Run ${rotateCommand(name, service)}${where}, and deploy the new token`,
+  }));
+}
+
+/** A line for each rotation whose overlap has not ended. It is no problem, because a rotation is part of normal operation. */
+export function rotatedAppLines({ rotatedApps = [] }: Partial<Incident>): readonly IncidentLine[] {
+  return rotatedApps.map(({ name, service, expiresAt }) => ({
+    what: holderText(name, service),
+    state: "ok",
+    found: `its tokens from before the rotation end at ${exact(expiresAt)}. Deploy the new one before then`,
   }));
 }
 
@@ -184,7 +197,7 @@ export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readon
     }));
 }
 
-/** Such as "5 dead letters, 1 critical service". Empty if nothing has failed. */
+/** Such as "5 dead letters, 1 service down". Empty if nothing has failed. */
 export function failuresText(failures: FailureCounts): string {
   const { jobs = 0, deadLetters = 0, criticalServices = 0, downServices = 0, drainedServices = 0, revokedToken = false } = failures;
   const counted = (count: number, noun: string, state = ""): string[] =>
@@ -194,7 +207,7 @@ export function failuresText(failures: FailureCounts): string {
     ...counted(downServices, "service", " down"),
     ...(jobs === 0 ? [] : [failingJobsText(jobs)]),
     ...counted(deadLetters, "dead letter"),
-    ...counted(criticalServices, "critical service"),
+    ...counted(criticalServices, "service", " with a critical instance"),
     ...counted(drainedServices, "service", " out of traffic"),
   ].join(", ");
 }
@@ -216,28 +229,44 @@ export const DOWN_CAUSES: Readonly<Record<DownService["cause"], string>> = {
   draining: "out of traffic, because its instances are draining, in maintenance or have weight 0",
 };
 
-/** A line for each service without a usable instance. */
-export function downLines({ down }: Partial<Incident>): readonly IncidentLine[] {
-  return (down?.first ?? []).map((one) => {
-    const details = {
-      expired: `: ${expiredText(one)}. Start it again, or if it is retired, run quorate service remove with its name`,
-      critical: one.expired.length === 0 ? "" : ` or have expired: ${expiredText(one)}`,
-      draining: "",
-    };
-    return {
-      what: `service ${one.service}`,
-      state: one.cause === "draining" ? "warning" : "bad",
-      found: DOWN_CAUSES[one.cause] + details[one.cause],
-    };
-  });
+/** Says why a service cannot take requests, and names its expired instances. */
+export function downText(one: Omit<DownService, "service">): string {
+  if (one.expired.length === 0) return DOWN_CAUSES[one.cause];
+  const joint = { expired: "", critical: " or have expired", draining: ", or have expired in maintenance" }[one.cause];
+  return `${DOWN_CAUSES[one.cause]}${joint}: ${expiredText(one)}`;
 }
 
-/** A line for what the report has not examined, if there is anything. */
-export function incompleteLines({ incomplete = [] }: Partial<Incident>): readonly IncidentLine[] {
-  if (incomplete.length === 0) return [];
-  const kinds = new Intl.ListFormat("en").format(incomplete.map((kind) => `${CONSUMED[kind]}s`));
-  const found = `not all ${kinds} were examined, because there are too many or some are unreadable. Delete those that are no longer used`;
-  return [{ what: "consumers", state: "warning", found }];
+/** A line for each service without a usable instance. */
+function downLines({ down }: Partial<Incident>): readonly IncidentLine[] {
+  const lines = (down?.first ?? []).map((one): IncidentLine => {
+    const advice = one.cause === "expired" ? ". Start it again, or if it is retired, run quorate service remove with its name" : "";
+    return { what: `service ${one.service}`, state: one.cause === "draining" ? "warning" : "bad", found: downText(one) + advice };
+  });
+  // The worst come first, so the last line tells how bad the others can be.
+  return [...lines, ...more(down, "services are down or out of traffic").map((line) => ({ ...line, state: lines.at(-1)!.state }))];
+}
+
+/** A line for each part that the report has not examined completely. */
+export function incompleteLines({ incomplete = [], failing, down }: Partial<Incident>): readonly IncidentLine[] {
+  const kinds = incomplete.flatMap((kind) => (kind === "services" ? [] : [`${CONSUMED[kind]}s`]));
+  const gaps = [
+    [
+      failing !== undefined && down === undefined,
+      "services",
+      "not checked for expired instances, because this member runs an earlier release",
+    ],
+    [
+      incomplete.includes("services"),
+      "services",
+      "too many have expired instances, so older ones may be missing. The leader's log names them. Remove those that are retired",
+    ],
+    [
+      kinds.length > 0,
+      "consumers",
+      `not all ${new Intl.ListFormat("en").format(kinds)} were examined, because there are too many or some are unreadable. Delete those that are no longer used`,
+    ],
+  ] as const;
+  return gaps.flatMap(([applies, what, found]) => (applies ? [{ what, state: "warning" as const, found }] : []));
 }
 
 /** One line for each job or queue of the store that has a problem, dead letters, or both. */
@@ -302,7 +331,6 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       return { what, state: "warning" as const, found: `running, but without a majority; ${memberText(one)}` };
     }),
     ...downLines(incident),
-    ...more(incident.down, "services are down or out of traffic"),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
       what: `service ${service}/${id}`,
       state: "warning" as const,
@@ -327,6 +355,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...more(deadLetters, "queues have dead letters"),
     ...revokedAppLines(incident),
     ...expiringAppLines(incident),
+    ...rotatedAppLines(incident),
     ...upgradeHoldLines(incident),
     ...failingNamespaces(incident).map(({ namespace, ...failures }) => ({
       what: `namespace ${namespace}`,

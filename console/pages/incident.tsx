@@ -66,10 +66,11 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
 function workIn(report: Report | undefined): Partial<Report> {
   if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
   const { failing, held, still, jobs, namespaceJobs = [], expiringApps = [], revokedApps = [], deadLetters, namespaceFailures } = report;
-  const { down, incomplete } = report;
+  const { down, incomplete, rotatedApps } = report;
   return {
     ...(down && { down }),
     ...(incomplete && { incomplete }),
+    ...(rotatedApps && { rotatedApps }),
     failing,
     held,
     still,
@@ -153,14 +154,14 @@ const countJobs = ({ jobs, namespaceJobs = [] }: Report): number => namespaceJob
 
 /** Problems of the applications that use the store. */
 function applicationProblems(report: Report): readonly string[] {
-  const { down, failing, held, still, incomplete } = report;
+  const { down, failing, held, still } = report;
   const others = failingNamespaces(report).filter((one) => failuresText({ ...one, jobs: 0 }) !== "").length;
   const deadlocked = held?.first.filter(({ deadlock }) => deadlock).length ?? 0;
   const revokedApps = (onlyJobs: boolean) =>
     revokedAppLines({ revokedApps: (report.revokedApps ?? []).filter((one) => (one.onlyJobs ?? false) === onlyJobs) });
   return [
-    ...(down === undefined ? [] : [downText(down.count)]),
-    ...(incomplete === undefined ? [] : ["not all consumers were examined"]),
+    ...(down === undefined || down.count === 0 ? [] : [downText(down.count)]),
+    ...incompleteLines(report).map(({ what }) => `not all ${what} were examined`),
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
     ...(still === undefined || still.count === 0 ? [] : [standingText(still.count)]),
@@ -230,7 +231,7 @@ function save(report: Report): void {
 
 function Details({ report }: { readonly report: Report }) {
   const { members, alarms = [], down, failing, held, still, incomplete } = report;
-  const isQuiet = down === undefined && incomplete === undefined && [failing, held, still].every((list) => list?.count === 0);
+  const isQuiet = incomplete === undefined && [down, failing, held, still].every((list) => list?.count === 0);
   return (
     <>
       {alarms.length > 0 && (
@@ -243,10 +244,12 @@ function Details({ report }: { readonly report: Report }) {
       )}
       <h2>Members</h2>
       <Members members={members} />
-      {down !== undefined && <DownServices down={down} />}
+      {down !== undefined && down.count > 0 && <DownServices down={down} />}
       <Failures report={report} />
-      {incompleteLines(report).map(({ found }) => (
-        <Nothing key={found}>The report is incomplete: {found}.</Nothing>
+      {incompleteLines(report).map(({ what, found }) => (
+        <Nothing key={found}>
+          The report of {what} is incomplete: {found}.
+        </Nothing>
       ))}
       {isQuiet && <Nothing>No health check fails, no lock has been held for long, and no consumer stands still.</Nothing>}
       {failing !== undefined && failing.count > 0 && (

@@ -87,7 +87,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const first = await app("create mail --ttl 10d");
     await declareJobs(first);
     const doctor = async () => (await admin("doctor", isNode ? "" : "/ns/mail")).stdout;
-    expect(await doctor()).toContain(`warning ${isNode ? "app mail" : "app"}: its token expires on `);
+    expect(await doctor()).toContain(`warning ${isNode ? "app mail" : "app"}: one of its tokens expires at `);
     const second = await app("rotate mail");
     expect(await statuses(first, second)).toEqual([200, 200]);
     expect(await doctor()).not.toContain("its token");
@@ -127,7 +127,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const whole = await app("create shared");
     expect(Object.keys(orders)).not.toContain("QUORATE_SIGNING_SECRET");
     const { stdout } = await admin("doctor", isNode ? "" : "/ns/shared");
-    expect(stdout).toMatch(/warning service orders.*: its token expires on .* --service orders\n/);
+    expect(stdout).toMatch(/warning service orders.*: one of its tokens expires at .* --service orders\b/);
 
     const rotated = await app("rotate shared --service orders");
     const register = async (name: string) => (await send(rotated, `services/${name}/a?ttl=1m`, "PUT", { url: server.url })).status;

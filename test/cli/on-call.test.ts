@@ -106,6 +106,10 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     await expect.poll(listed).toContain('"checked":{"status":"passing"');
     program.close();
     await expect.poll(() => linesOf(admin("doctor"), /^bad +service db: down, because its instances are critical/), POLL).toHaveLength(1);
+    expect(await admin("service list db --status passing")).toMatchObject({
+      stdout: "",
+      stderr: "db is down, because its instances are critical\n",
+    });
   });
 
   test("service register says when the store does not run its check, and names a wrong flag", async () => {
@@ -160,6 +164,11 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(results).toMatchObject([0, 0, 0].map((code) => ({ code, stderr: "" })));
   });
 
+  test("doctor says when the tokens from before a rotation end", async () => {
+    await admin("app rotate shop --service mail", "");
+    expect(await linesOf(admin("doctor"), /^ok +service mail.*from before the rotation end at 2/)).toHaveLength(1);
+  });
+
   test("a token that has expired is logged, and fails doctor", async () => {
     const brief = await createToken("shop --service brief --allow kv:a:read --ttl 2s");
     await expect.poll(async () => (await send("GET", "kv/a", undefined, brief)).status).toBe(401);
@@ -167,7 +176,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     await server.kill("SIGKILL");
     server = await start(server.port);
     const { code, stdout } = await admin("doctor");
-    expect(stdout).toMatch(/^bad +service brief.*its token expired/m);
+    expect(stdout).toMatch(/^bad +service brief.*one of its tokens expired/m);
     expect(code).toBe(1);
     await expect.poll(() => server.output()).toMatch(/the token of an app has expired/);
   });

@@ -226,7 +226,7 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
         page.evaluate(() => document.querySelector("polyline")?.getAttribute("points")?.split(" ").length ?? 0);
       for (let n = 0; place === "overview" && (await points()) < 10; n++) await lab.put("busy", String(n));
       await page.getByRole("status").getByText("live").waitFor();
-      await page.waitForFunction(() => [...document.querySelectorAll("td > span")].every((cell) => cell.textContent !== "…")); // countdowns
+      await page.waitForFunction(() => [...document.querySelectorAll("td span")].every((cell) => cell.textContent !== "…")); // countdowns
       await page.setViewportSize(PICTURE);
       await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${place}-${look}.png`) });
     };

@@ -55,7 +55,8 @@ class Shop {
   }
 
   client(service: keyof typeof GRANTS): FullClient {
-    return connectAll({ url: this.url, token: this.tokens[service], retry: { attempts: 1 } });
+    // With a `fetch` of its own, a client shares no cached list with earlier ones.
+    return connectAll({ url: this.url, token: this.tokens[service], retry: { attempts: 1 }, fetch: (url, init) => fetch(url, init) });
   }
 
   async deploy(): Promise<void> {
@@ -131,7 +132,7 @@ const SEEN: readonly (readonly [...Fault, finding: RegExp, alert: string])[] = [
   [
     "the gateway's token has expired",
     (shop) => shop.issue("gateway", "rotate --ttl 2s"),
-    /^bad +service gateway of app \w+: its token expired/,
+    /^bad +service gateway of app \w+: one of its tokens expired/,
     "QuorateAppTokenExpiring",
   ],
   [

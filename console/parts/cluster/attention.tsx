@@ -13,6 +13,7 @@ import {
   incompleteLines,
   jobLines,
   revokedAppLines,
+  rotatedAppLines,
   upgradeHoldLines,
 } from "../../../client/diagnosis/incident.ts";
 import { useMemo } from "preact/hooks";
@@ -228,6 +229,11 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
           Other <Link to="namespaces">namespaces</Link> were not checked. Each reports its failures in its own overview.
         </Nothing>
       )}
+      {rotatedAppLines(report).map(({ what, found }) => (
+        <Nothing key={what}>
+          For the {what}, {found}.
+        </Nothing>
+      ))}
       {upgradeHoldLines(report).map(({ what, found }) => (
         <Nothing key={what}>
           The {what} {found}.

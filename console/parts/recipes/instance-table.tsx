@@ -33,7 +33,6 @@ const COLUMNS: readonly Column[] = [
   "Version",
   { number: "Traffic" },
   "Last failure",
-  "Expires in",
   { hidden: "Actions" },
 ];
 const PERCENT = new Intl.NumberFormat("en", { style: "percent", maximumSignificantDigits: 2 });
@@ -87,8 +86,19 @@ function Row({ instance, share, failed }: RowProps) {
           <Name text={id} />
         </Link>
       </th>
-      <td class="mono">
-        <Name text={address} />
+      <td>
+        <span class="mono">
+          <Name text={address} />
+        </span>
+        <small>
+          {stored.lease === undefined ? (
+            "never expires"
+          ) : (
+            <>
+              expires in <LeaseCountdown id={stored.lease} />
+            </>
+          )}
+        </small>
       </td>
       <td>
         <Name text={zone} />
@@ -105,7 +115,6 @@ function Row({ instance, share, failed }: RowProps) {
           </small>
         )}
       </td>
-      <td>{stored.lease === undefined ? "never" : <LeaseCountdown id={stored.lease} />}</td>
       <td class="does">
         {inMaintenance ? <EndMaintenance name={service} id={id} /> : <StartMaintenance name={service} id={id} />}
         <Remove instance={instance} />

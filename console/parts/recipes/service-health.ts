@@ -1,5 +1,5 @@
 /** The state of each service, from its registered and expired instances. */
-import type { ExpiredService } from "../../../core/recipes/registry/expired-service.ts";
+import { type ExpiredService, downCauseOf } from "../../../core/recipes/registry/expired-service.ts";
 import { isUsable, statusesToPick } from "../../../core/recipes/registry/services.ts";
 import type { Instance } from "./instances.ts";
 
@@ -35,9 +35,10 @@ export function healthOf<One extends Registered>(instances: readonly One[], expi
 function judge<One extends Registered>(name: string, instances: readonly One[], record: ExpiredService | undefined): ServiceHealth<One> {
   const counts = { passing: 0, warning: 0, critical: 0, draining: 0, expired: (record?.instances.length ?? 0) + (record?.omitted ?? 0) };
   for (const { status } of instances) counts[status]++;
-  const hasFailed = counts.critical > 0 || record?.down === true;
-  if (instances.some(isUsable)) return { name, instances, counts, state: counts.critical + counts.warning > 0 ? "degraded" : "healthy" };
-  return { name, instances, counts, state: hasFailed ? "down" : "out of traffic" };
+  const isDegraded = counts.critical + counts.warning > 0;
+  const cause = downCauseOf(instances, record?.down === true ? record.instances : []);
+  if (instances.some(isUsable)) return { name, instances, counts, state: isDegraded ? "degraded" : "healthy" };
+  return { name, instances, counts, state: cause === "expired" || cause === "critical" ? "down" : "out of traffic" };
 }
 
 /** The fraction of the requests that each instance gets by its weight. Those that get none are left out. */

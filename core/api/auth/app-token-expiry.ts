@@ -40,6 +40,14 @@ export function findExpiringTokens(store: StoreView, nowMs: number): TokenExpiry
   return readTokenExpiries(store).filter(({ expiresAt }) => expiresAt - nowMs < WARNING_MS);
 }
 
+/** The tokens that a rotation has replaced, and whose overlap has not ended. */
+export function findReplacedTokens(store: StoreView, nowMs: number): TokenExpiry[] {
+  return appUsersOf(store.auth).flatMap((user) => {
+    const times = readGenerations(store, user).deadlines.flatMap(({ atMs }) => (atMs > nowMs ? [atMs] : []));
+    return times.length === 0 ? [] : [{ service: serviceOfUser(user), expiresAt: Math.min(...times) }];
+  });
+}
+
 interface LogServices {
   readonly member: { readonly store: StoreView };
   readonly wallMs: () => number;

@@ -2,7 +2,7 @@
 import * as z from "zod";
 import type { MemberFacts } from "../../../replica/member-facts.ts";
 import { appUsersOf, isAppNamespace, serviceOfUser } from "../../auth/app-namespace.ts";
-import { findExpiringTokens } from "../../auth/app-token-expiry.ts";
+import { findExpiringTokens, findReplacedTokens } from "../../auth/app-token-expiry.ts";
 import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { hasOtherAppToken, hasRefusedAppToken, hasRevokedReplacedToken, refusedName } from "../../auth/revoked-token-use.ts";
@@ -28,6 +28,7 @@ type Facts = readonly (MemberFacts | undefined)[];
 
 interface AppsReport {
   readonly expiringApps?: z.infer<typeof expiringAppOut>[];
+  readonly rotatedApps?: z.infer<typeof expiringAppOut>[];
   readonly revokedApps?: RevokedApp[];
 }
 
@@ -35,14 +36,18 @@ interface AppsReport {
 export async function reportApps(services: V1Services, caller: Caller, facts: Facts = []): Promise<AppsReport> {
   const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
   const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
-  const expiringApps = [services, ...others].flatMap(({ namespace: name, member: { store } }) =>
-    findExpiringTokens(store, services.wallMs()).map((token) => ({ name, ...token })),
-  );
+  const inAll = (find: typeof findExpiringTokens): z.infer<typeof expiringAppOut>[] =>
+    [services, ...others].flatMap(({ namespace: name, member }) => find(member.store, services.wallMs()).map((one) => ({ name, ...one })));
+  const [expiringApps, rotatedApps] = [inAll(findExpiringTokens), inAll(findReplacedTokens)];
   const revokedApps: RevokedApp[] = [];
   // The jobs of the reporting store are listed one by one, but those of other namespaces are only counted.
   const apps = isAppNamespace(services.member.store.auth) ? [services, ...others] : others;
   for (const app of apps) revokedApps.push(...(await revocationsIn(app, facts)));
-  return { ...(expiringApps.length > 0 && { expiringApps }), ...(revokedApps.length > 0 && { revokedApps }) };
+  return {
+    ...(expiringApps.length > 0 && { expiringApps }),
+    ...(rotatedApps.length > 0 && { rotatedApps }),
+    ...(revokedApps.length > 0 && { revokedApps }),
+  };
 }
 
 /** An entry for the app and for each service that has lost a token, or one for jobs that have stopped although no such token is in use. */

@@ -25,7 +25,7 @@ import { WaitQueueHistory, participantKey } from "./lock-history.ts";
 import { writtenAt } from "./revisions.ts";
 import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
-import { type DownService, findDownServices, instancesUnder } from "../jobs/service-scans.ts";
+import { type DownService, areRecordsFull, findDownServices, instancesUnder } from "../jobs/service-scans.ts";
 
 /** A client is reported after this long without progress. */
 const STALLED_MS = 60_000;
@@ -81,11 +81,12 @@ export interface StalledConsumer {
   readonly since?: number;
 }
 
+type Examined = StalledConsumer["kind"] | "services";
+
 export interface Work {
-  /** Absent if there is none. */
-  readonly down?: Listed<Omit<DownService, "segment">>;
-  /** The kinds whose consumers were not all examined. Absent if all were. */
-  readonly incomplete?: readonly StalledConsumer["kind"][];
+  readonly down: Listed<Omit<DownService, "segment">>;
+  /** The kinds that were not examined completely. Absent if all were. */
+  readonly incomplete?: readonly Examined[];
   readonly failing: Listed<FailingInstance>;
   readonly held: Listed<LongHold>;
   readonly still: Listed<StalledConsumer>;
@@ -101,7 +102,7 @@ export function workOf(services: V1Services, caller: Caller, signal?: AbortSigna
     const [failing, held, still] = [await scan.failing(), await scan.held(), await scan.still()];
     const [down, incomplete] = [await scan.down(), [...scan.incomplete]];
     return {
-      ...(down.length > 0 && { down: listed(down) }),
+      down: listed(down),
       failing: listed(failing),
       held: listed(held),
       still: listed(still),
@@ -118,8 +119,8 @@ export const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length,
 const bySince = (a: { readonly since?: number }, b: { readonly since?: number }): number => (a.since ?? 0) - (b.since ?? 0);
 
 class Scan {
-  /** The kinds of which `still` has left out a name. */
-  readonly incomplete = new Set<StalledConsumer["kind"]>();
+  /** The kinds of which a name may have been left out. */
+  readonly incomplete = new Set<Examined>();
   readonly #services: V1Services;
   readonly #caller: Caller;
   readonly #context: RecipeContext;
@@ -134,6 +135,7 @@ class Scan {
 
   async down(): Promise<readonly Omit<DownService, "segment">[]> {
     const all = await findDownServices(this.#services);
+    if (areRecordsFull(this.#services)) this.incomplete.add("services");
     return all.flatMap(({ segment, ...service }) => (this.#mayRead(instancesUnder(segment)) ? [service] : []));
   }
 

@@ -13,6 +13,7 @@ import { LISTED_MAX, NAMES_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
+import { RECORDS_MAX } from "../jobs/expiry-records.ts";
 import { downServiceOut } from "../jobs/service-scans.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
@@ -89,7 +90,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({
     brief: flagParam.describe(
-      "Leave out `down`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps` and `revokedApps`.",
+      "Leave out `down`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps` and `revokedApps`.",
     ),
   }),
   replies: {
@@ -109,14 +110,16 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(alarmOut.extend({ namespace: z.string().optional().describe("Only administrators see it."), since: sinceOut }))
           .optional()
           .describe("In the report of the default store: the alarms of namespaces, if there are any."),
-        down: listOf(downServiceOut).optional().describe("Services without a usable instance, if there are any."),
+        down: listOf(downServiceOut).optional().describe("Services without a usable instance."),
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
         held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
         still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
         incomplete: z
-          .array(stillOut.shape.kind)
+          .array(z.enum([...stillOut.shape.kind.options, "services"]))
           .optional()
-          .describe(`The kinds that \`still\` does not cover completely: they have more than ${NAMES_MAX} names, or one is unreadable.`),
+          .describe(
+            `What was not examined completely: a kind with more than ${NAMES_MAX} names or an unreadable one, or services if ${RECORDS_MAX} have expired instances.`,
+          ),
         jobs: listOf(jobOut).optional().describe("Background jobs that have stopped or keep failing."),
         namespaceJobs: z
           .array(namespaceJobsOut)
@@ -136,6 +139,10 @@ const incident = operation("GET", "/v1/incident", () => ({
             "Apps whose current token, one within its overlap, or the token that declared one of their jobs, was revoked with those of the administrator who issued it.",
           ),
         expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
+        rotatedApps: z
+          .array(expiringAppOut)
+          .optional()
+          .describe("Apps whose tokens from before a rotation are still valid, and until when."),
         upgradeHoldEndsAt: z
           .int()
           .optional()

@@ -95,6 +95,13 @@ test("services whose registered instances are all unusable are reported by their
   expect(await causes()).toEqual(["failing critical", "mixed expired", "weightless draining"]);
 });
 
+test("an instance that expires in maintenance leaves its service out of traffic, not down", async () => {
+  await store.run(register("orders/a"));
+  await store.run(send("PUT", "services/orders/a/maintenance"));
+  await expire();
+  expect(await down()).toMatchObject([{ cause: "draining", expired: [{ id: "a", inMaintenance: true }] }]);
+});
+
 test("an instance that only checks renew outlasts an outage by default, and is remembered with the reason if it expires", async () => {
   const check = { url: "tcp://10.0.0.1:5432", renews: true };
   await store.run(send("PUT", "services/db/main", { address: "10.0.0.1", check }));
@@ -127,6 +134,7 @@ test("beyond the limit, the records of services that work are dropped first, and
   const names = (await expired()).map(({ service }) => service);
   expect(names).toHaveLength(RECORDS_MAX);
   expect(names.filter((name) => !name.startsWith("preview"))).toEqual(["newest", "old"]);
+  expect(await store.run(send("GET", "incident"))).toMatchObject({ incomplete: ["services"] });
 });
 
 test("a record that another program has overwritten is ignored, and replaced by the next expiry", async () => {

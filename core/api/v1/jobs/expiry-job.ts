@@ -3,6 +3,7 @@
  * removal is no problem, and forgets what is old or beyond the limit.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
+import { nameOfSegment } from "../../../recipes/names.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../../../store/command.ts";
@@ -28,6 +29,8 @@ import { SERVICES, hasUsableInstance, incarnationOf, instancesUnder, segmentOfIn
 
 /** An instance that still exists this long after its expiry has survived it, because a new leader has renewed its lease. */
 const REVOKED_WITHIN_MS = 5_000;
+/** Names in one line of the log. */
+const LOGGED_MAX = 20;
 const PAGE_KEYS = 100;
 const EVENTS_BYTES = 64 * 1024;
 
@@ -184,6 +187,10 @@ export class ExpiryJob extends LeaderJob {
     if (this.#services.member.store.range(readOf(EXPIRY_RECORDS, { countOnly: true })).count <= RECORDS_MAX) return;
     const ranked = (await this.#readAll()).map((kv) => ({ kv, rank: Number(parseRecord(kv)?.isDown === true) }));
     const excess = ranked.toSorted((a, b) => b.rank - a.rank || b.kv.modRevision - a.kv.modRevision).slice(RECORDS_MAX);
+    const down = excess.filter(({ rank }) => rank > 0).map(({ kv }) => nameOfSegment(segmentOfRecord(kv.key)));
+    const details = { count: down.length, services: down.slice(0, LOGGED_MAX) };
+    if (down.length > 0)
+      this.#services.onWarning?.(`more than ${RECORDS_MAX} services are down, so the oldest are no longer reported`, details);
     for (let from = 0; from < excess.length; from += PAGE_KEYS)
       await Promise.all(excess.slice(from, from + PAGE_KEYS).map(({ kv }) => this.#writeIfUnchanged(kv, deleteOp(oneKey(kv.key)))));
   }

@@ -32,6 +32,7 @@ export const expiredInstanceOut = z.object({
   zone: z.string().optional(),
   version: z.string().optional(),
   output: z.string().optional().describe("Why its health check was failing, if it was."),
+  inMaintenance: z.boolean().optional().describe("Set if an operator had taken it out of traffic."),
   incarnation: z.int(),
   expiredAt: z.int().describe("In milliseconds since 1970."),
 });
@@ -65,7 +66,11 @@ export const encodeRecord = (record: ExpiryRecord): Bytes => utf8Encode(JSON.str
 const cut = (text: string): string => (text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)}…` : text);
 
 /** What is remembered of an instance. @param address see `ExpiredInstance` */
-export function toExpired({ id, zone, version, checked, incarnation }: Instance, address: string, expiredAt: number): ExpiredInstance {
+export function toExpired(
+  { id, zone, version, checked, maintenance, incarnation }: Instance,
+  address: string,
+  expiredAt: number,
+): ExpiredInstance {
   const output = checked?.status === "critical" && typeof checked.output === "string" ? checked.output : undefined;
   return {
     id,
@@ -73,6 +78,7 @@ export function toExpired({ id, zone, version, checked, incarnation }: Instance,
     ...(zone !== undefined && { zone: cut(zone) }),
     ...(version !== undefined && { version: cut(version) }),
     ...(output !== undefined && { output: cut(output) }),
+    ...(maintenance !== undefined && { inMaintenance: true }),
     incarnation,
     expiredAt,
   };

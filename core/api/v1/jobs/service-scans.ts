@@ -3,6 +3,7 @@ import * as z from "zod";
 import { type Bytes, prefixEnd, successor } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
+import { type DownCause, downCauseOf } from "../../../recipes/registry/expired-service.ts";
 import { entryIn, registryKey } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf, isUsable } from "../../../recipes/registry/services.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
@@ -10,7 +11,7 @@ import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { hasKeys, readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
-import { EXPIRY_RECORDS, type ExpiryRecord, expiredInstanceOut, parseRecord, segmentOfRecord } from "./expiry-records.ts";
+import { EXPIRY_RECORDS, type ExpiryRecord, RECORDS_MAX, expiredInstanceOut, parseRecord, segmentOfRecord } from "./expiry-records.ts";
 import { cached } from "./failure-scans.ts";
 
 /** The keys of all services. */
@@ -18,14 +19,11 @@ export const SERVICES: KeyRange = keysUnder(kindPrefix("services"));
 /** Small, because the first instance of a service is usually enough, and an instance may be large. */
 const PAGE_KEYS = 50;
 
-/** Why a service cannot take requests. */
-export const DOWN_CAUSES = ["expired", "critical", "draining"] as const;
-
 /** A service without a usable instance, as the incident report lists it. */
 export const downServiceOut = z.object({
   service: z.string(),
   cause: z
-    .enum(DOWN_CAUSES)
+    .enum(["expired", "critical", "draining"])
     .describe("`expired`: instances were lost. `critical`: they fail. `draining`: all are draining, in maintenance or have weight 0."),
   expired: z.array(expiredInstanceOut).describe("The instances that have expired, the newest first."),
   omitted: z.int().describe("Number of earlier ones, which are not remembered."),
@@ -88,13 +86,12 @@ export function findDownServices(services: V1Services): Promise<readonly DownSer
   // A scan yields first, which would put a scrape of the metrics behind all queued reads.
   if (!hasKeys(store, SERVICES) && !hasKeys(store, EXPIRY_RECORDS)) return Promise.resolve([]);
   return cached(services, "down", async () => {
-    const states = await scanStates(services);
+    const registered = await scanInstances(services);
     const lost = new Map([...(await readExpiries(services))].filter(([, { isDown }]) => isDown));
-    const found = [...new Set([...lost.keys(), ...states.keys()])].flatMap((segment): DownService[] => {
-      const [state, record] = [states.get(segment), lost.get(segment)];
-      if (state === "usable") return [];
-      const cause = state === "critical" ? state : record === undefined ? "draining" : "expired";
-      return [{ segment, service: nameOfSegment(segment), cause, expired: [...(record?.instances ?? [])], omitted: record?.omitted ?? 0 }];
+    const found = [...new Set([...lost.keys(), ...registered.keys()])].flatMap((segment): DownService[] => {
+      const { instances = [], omitted = 0 } = lost.get(segment) ?? {};
+      const cause = downCauseOf(registered.get(segment) ?? [], instances);
+      return cause === undefined ? [] : [{ segment, service: nameOfSegment(segment), cause, expired: [...instances], omitted }];
     });
     const lastExpiry = ({ expired }: DownService): number => expired[0]?.expiredAt ?? Number.MAX_SAFE_INTEGER;
     return found.toSorted((a, b) => Number(a.cause === "draining") - Number(b.cause === "draining") || lastExpiry(b) - lastExpiry(a));
@@ -102,27 +99,33 @@ export function findDownServices(services: V1Services): Promise<readonly DownSer
 }
 
 /** Counts the services that are down, and those that are only out of traffic. */
-export async function countDownServices(services: V1Services): Promise<Record<DownService["cause"], number>> {
+export async function countDownServices(services: V1Services): Promise<Record<DownCause, number>> {
   const counts = { expired: 0, critical: 0, draining: 0 };
   for (const { cause } of await findDownServices(services)) counts[cause]++;
   return counts;
 }
 
-/** The state of each service that has instances. The rest of a service is skipped as soon as one instance is usable. */
-async function scanStates({ member, scheduler }: V1Services): Promise<Map<Bytes, "usable" | "critical" | "draining">> {
-  const states = new Map<Bytes, "usable" | "critical" | "draining">();
+/** Whether the store has as many records as it keeps, so that it may have dropped some. */
+export function areRecordsFull({ member }: V1Services): boolean {
+  return member.store.range(readOf(EXPIRY_RECORDS, { countOnly: true })).count >= RECORDS_MAX;
+}
+
+/** The instances of each service, up to its first usable one. The others are skipped, because they cannot change its state. */
+async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Bytes, Pick<Instance, "status" | "weight">[]>> {
+  const found = new Map<Bytes, Pick<Instance, "status" | "weight">[]>();
+  const isDecided = (segment: Bytes): boolean => found.get(segment)?.slice(-1).some(isUsable) === true;
   for (let rest = SERVICES; ; await scheduler.pause()) {
     const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
     for (const kv of kvs) {
       const segment = segmentOfInstance(kv.key);
-      const instance = states.get(segment) === "usable" ? undefined : instanceAt(kv);
+      const instance = isDecided(segment) ? undefined : instanceAt(kv);
       if (instance === undefined) continue;
-      const isCritical = instance.status === "critical" || states.get(segment) === "critical";
-      states.set(segment, isUsable(instance) ? "usable" : isCritical ? "critical" : "draining");
+      if (!found.has(segment)) found.set(segment, []);
+      found.get(segment)!.push({ status: instance.status, weight: instance.weight });
     }
-    if (!more) return states;
+    if (!more) return found;
     const lastKey = kvs.at(-1)!.key;
     const segment = segmentOfInstance(lastKey);
-    rest = { ...rest, key: states.get(segment) === "usable" ? prefixEnd(instancesUnder(segment).key) : successor(lastKey) };
+    rest = { ...rest, key: isDecided(segment) ? prefixEnd(instancesUnder(segment).key) : successor(lastKey) };
   }
 }

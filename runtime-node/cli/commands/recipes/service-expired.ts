@@ -1,6 +1,7 @@
 /** What the commands for services say about instances that have expired, and how they remove them. */
-import { expiredText } from "../../../../client/diagnosis/incident.ts";
-import type { ExpiredService } from "../../../../core/recipes/registry/expired-service.ts";
+import { downText, expiredText } from "../../../../client/diagnosis/incident.ts";
+import { type ExpiredService, downCauseOf } from "../../../../core/recipes/registry/expired-service.ts";
+import type { Catalogue } from "../../../../core/discovery/instances.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
 import { printError } from "../../../visible-text.ts";
@@ -10,16 +11,17 @@ import { lineOf } from "../keys/past.ts";
 const PATH = "/v1/expired-services";
 
 /**
- * Reads the services that have expired instances. There are none in etcd or an earlier release, which do not record them.
+ * Reads the services that have expired instances.
  * @param name undefined: all that the caller may read
+ * @returns undefined for etcd or an earlier release, which do not record them
  */
-export async function readExpired(cluster: Cluster, name: string | undefined): Promise<readonly ExpiredService[]> {
-  if (!(await cluster.servesV1())) return [];
+export async function readExpired(cluster: Cluster, name: string | undefined): Promise<readonly ExpiredService[] | undefined> {
+  if (!(await cluster.servesV1())) return undefined;
   try {
     const { services } = await cluster.v1<{ readonly services: readonly ExpiredService[] }>("GET", PATH);
     return services.filter(({ service }) => (name ?? service) === service);
   } catch (error) {
-    if (isQuorateError(error) && error.reason === "nothingThere") return [];
+    if (isQuorateError(error) && error.reason === "nothingThere") return undefined;
     throw error;
   }
 }
@@ -29,12 +31,15 @@ export async function forgetExpired(cluster: Cluster, name: string, id: string |
   await cluster.v1("DELETE", `${PATH}/${segmentOf(name)}${id === undefined ? "" : `?id=${encodeURIComponent(id)}`}`);
 }
 
-/** Names them on standard error, because scripts read the rows of a list. */
-export function printExpired(services: readonly ExpiredService[]): void {
-  for (const { service, down, instances, omitted } of services) {
-    const state = down ? "is down. Its instances have expired" : "has instances that have expired";
-    printError(
-      `${lineOf(service)} ${state}: ${expiredText({ expired: instances.map((one) => ({ ...one, id: lineOf(one.id) })), omitted })}`,
-    );
+/** Names the services that are down or have expired instances. It writes to standard error, because scripts read the rows of a list. */
+export function printProblems(registered: Catalogue, expired: readonly ExpiredService[]): void {
+  const records = new Map(expired.map((record) => [record.service, record]));
+  for (const name of new Set([...records.keys(), ...registered.keys()])) {
+    const { down = false, instances = [], omitted = 0 } = records.get(name) ?? {};
+    const cause = downCauseOf(registered.get(name) ?? [], down ? instances : []);
+    const lost = { expired: instances.map((one) => ({ ...one, id: lineOf(one.id) })), omitted };
+    if (cause !== undefined) printError(`${lineOf(name)} is ${downText({ ...lost, cause, ...(!down && { expired: [] }) })}`);
+    if (instances.length > 0 && (cause === undefined || !down))
+      printError(`${lineOf(name)} has instances that have expired: ${expiredText(lost)}`);
   }
 }

@@ -15,6 +15,7 @@ import {
   type ServiceStatus,
   WEIGHT_MAX,
   listServices,
+  matchesFilter,
   servicePrefix,
   watchServices,
 } from "../../../../core/recipes/registry/services.ts";
@@ -26,7 +27,7 @@ import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
 import { type CheckFlags, checkOf, warnIfUnchecked, withCheckFlags } from "./service-check.ts";
-import { forgetExpired, printExpired, readExpired } from "./service-expired.ts";
+import { forgetExpired, printProblems, readExpired } from "./service-expired.ts";
 import { maintenance, printMarks } from "./service-maintenance.ts";
 
 export function command(): Command {
@@ -126,10 +127,11 @@ function remove(): Command {
     .argument("[id]", "ID of the instance (default: all that have expired)");
   command.withNotes(REMOVE_NOTES);
   return onCluster(command, async (run, [name, id]) => {
+    const prefix = servicePrefix(name!);
     if (id === undefined) return removeExpired(run, name!, undefined);
     const { cluster, print } = run;
     const client = cluster.client();
-    const target = { prefix: servicePrefix(name!), id };
+    const target = { prefix, id };
     const { kv } = await readEntryKey(client, target);
     if (kv === undefined) return removeExpired(run, name!, id);
     // An instance that was written as a plain key may share its lease with other keys, so that lease must not be revoked.
@@ -145,12 +147,15 @@ function remove(): Command {
 
 /** @param id undefined: all expired instances of the service */
 async function removeExpired({ cluster, print }: Run, name: string, id: string | undefined): Promise<void> {
-  const [found] = await readExpired(cluster, name);
-  if (id !== undefined && found?.instances.some((one) => one.id === id) !== true)
-    throw new NotFoundError(`${name}/${id} is not registered`);
-  if (found === undefined) throw new NotFoundError(`${name} has no expired instances. To remove one that is registered, add its ID`);
+  const shownName = lineOf(id === undefined ? name : `${name}/${id}`);
+  const expired = await readExpired(cluster, name);
+  const [found] = expired ?? [];
+  if (id !== undefined && found?.instances.some((one) => one.id === id) !== true) throw new NotFoundError(`${shownName} is not registered`);
+  if (expired === undefined)
+    throw new CommandError("this server does not record expired instances. To remove one that is registered, add its ID");
+  if (found === undefined) throw new NotFoundError(`${shownName} has no expired instances. To remove one that is registered, add its ID`);
   await forgetExpired(cluster, name, id);
-  print.write(utf8Encode(id === undefined ? `the expired instances of ${name} are removed\n` : `${name}/${id} is removed\n`));
+  print.write(utf8Encode(id === undefined ? `the expired instances of ${shownName} are removed\n` : `${shownName} is removed\n`));
 }
 
 interface FilterFlags {
@@ -207,15 +212,16 @@ function list(): Command {
   );
   return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
     const client = cluster.client();
-    if (name !== undefined) {
-      print.show(shown((await listServices(client, name, filterOf(flags))).instances));
-      await printMarks(client, name);
-    } else {
-      const { services } = await listAllServices(client, filterOf(flags));
-      print.show(shownByService(services));
-      await printMarks(client, undefined, services.keys());
-    }
-    printExpired(await readExpired(cluster, name));
+    const filter = filterOf(flags);
+    // Whether a service is down does not depend on the filter.
+    const all =
+      name === undefined ? (await listAllServices(client)).services : new Map([[name, (await listServices(client, name)).instances]]);
+    const matching = [...all].map(([service, instances]) => [service, instances.filter((one) => matchesFilter(filter, one))] as const);
+    print.show(
+      name === undefined ? shownByService(new Map(matching.filter(([, instances]) => instances.length > 0))) : shown(matching[0]![1]),
+    );
+    await printMarks(client, name, name === undefined ? all.keys() : []);
+    printProblems(all, (await readExpired(cluster, name)) ?? []);
   });
 }
 
