@@ -108,7 +108,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, Commands>> = {
   Monitoring: {
     doctor: {
       onCluster: true,
-      summary: "check quorum, members, namespaces, jobs, backups, disk, certificates, addresses and clocks",
+      summary: "check quorum, members, namespaces, services, jobs, backups, disk, certificates, addresses and clocks",
       load: () => import("./commands/cluster/doctor.ts"),
     },
     top: {

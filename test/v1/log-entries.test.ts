@@ -29,6 +29,7 @@ const SEVERAL_WITH_ID = [
   "POST /v1/queues/{name}/retries/{id}/run",
   "POST /v1/queues/{name}/retries/run",
   "DELETE /v1/queues/{name}/dead",
+  "DELETE /v1/expired-services/{name}",
   "PUT /v1/barriers/{name}", // if it is closed already, the failed write cannot record the reply
 ];
 

@@ -64,7 +64,8 @@ test("nothing else on its lease is kept alive", async () => {
   }
   await store.run(q.kv.put("lock", "of somebody else", { lease: "8" }));
   await store.advance(60_000);
-  expect([Object.keys(store.keys()), probed.length > 0]).toEqual([["/quorate/services/shop/7"], true]);
+  expect(Object.keys(store.keys())).toEqual(["/quorate/expired-services/shop", "/quorate/services/shop/7"]);
+  expect(probed).not.toEqual([]);
 });
 
 test("an instance that is gone is not checked any more", async () => {
