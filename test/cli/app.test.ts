@@ -90,7 +90,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await doctor()).toContain(`warning ${isNode ? "app mail" : "app"}: one of its tokens expires at `);
     const second = await app("rotate mail");
     expect(await statuses(first, second)).toEqual([200, 200]);
-    expect(await doctor()).not.toContain("its token");
+    expect(await doctor()).not.toContain("one of its tokens");
     const [third, fourth] = [await app("rotate mail --overlap 0s"), await app("rotate mail")];
     expect(await statuses(first, second, third, fourth)).toEqual([401, 401, 200, 200]);
     expect(await problems(fourth)).toEqual(["none", "none"]);

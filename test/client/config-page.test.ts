@@ -109,7 +109,7 @@ describe("Options", () => {
     ["conflate", (options) => config.near(options).close()],
     ["strict", (options) => config.setSchema(PORTS, options)],
     ["lease", (options) => config.acknowledge("w1", 1, options)],
-    ["quorum", (options) => config.whenRolledOut(1, options)],
+    ["quorum", (options) => config.acknowledge("w1", 1).then(() => config.whenRolledOut(1, options))],
     ["ttl", (options) => void middleware(q, "app", {}, options)],
   ])("a call that ignores %s says so (%#)", async (name, call) => {
     await store.run(call({ [name]: 1 } as never));
