@@ -11,7 +11,7 @@ interface Headline {
   readonly measure: string;
   /** A second measure of the workload, which follows in parentheses. */
   readonly detail?: string;
-  readonly peers: readonly ("etcd" | "Redis" | "BullMQ" | "Consul")[];
+  readonly peers: readonly ("etcd" | "Redis")[];
 }
 
 const BOTH = ["etcd", "Redis"] as const;
@@ -25,51 +25,44 @@ const ofApp = (title: string, operation: string, peers: Headline["peers"] = BOTH
   peers,
 });
 
-/** The first table of the README, and the chart. */
+const READ = ofApp("App reads a key", "get");
+const LOCKED_UPDATE = ofApp("App makes a locked update", "locked update");
+const SEPARATE_CLIENTS: Headline = {
+  title: "16 separate clients write",
+  workload: "put, 16 callers",
+  measure: "operations/s",
+  detail: LATENCY,
+  peers: BOTH,
+};
+
+/** The bars of the chart. */
 export const HEADLINES: readonly Headline[] = [
-  ofApp("App reads a key", "get"),
+  READ,
   ofApp("App writes a key", "put"),
   ofApp("App takes from a rate limit", "rate limit", ["Redis"]),
-  ofApp("App makes a locked update", "locked update"),
+  LOCKED_UPDATE,
   { title: "App makes a locked update", workload: "app, locked update", measure: RATE_AFTER_IDLE, peers: BOTH },
-  { title: "16 separate clients write", workload: "put, 16 callers", measure: "operations/s", detail: LATENCY, peers: BOTH },
+  SEPARATE_CLIENTS,
   { title: "Locked update, members 50 ms apart", workload: "distant members, locked update", measure: "ms at the leader", peers: ["etcd"] },
 ];
 
-/** The second table of the README. */
-export const MORE_HEADLINES: readonly Headline[] = [
-  { title: "Locked update, 20 callers 30 ms away", workload: "locked update, 20 callers", measure: "updates/s", peers: BOTH },
-  { title: "Jobs, ten at a time (BullMQ: one)", workload: "steady load", measure: "jobs/s", peers: ["BullMQ"] },
-  { title: "Leader's process crashes", workload: "three members, leader killed", measure: "ms without writes", peers: ["etcd"] },
-  { title: "100,000 keys", workload: "100,000 keys of 256 B", measure: "memory MB", peers: ["etcd"] },
-];
+/** The table of the README: a read, the locked update that it shows, and the workload in which etcd is faster. */
+export const README_HEADLINES: readonly Headline[] = [READ, LOCKED_UPDATE, SEPARATE_CLIENTS];
 
-/** The README's figure for service discovery, which has other peers. */
-export const FLEET_HEADLINES: readonly Headline[] = [
-  {
-    title: "Gateway checks 2,000 unchanged instances",
-    workload: "check 2,000 instances, unchanged",
-    measure: "store CPU ms",
-    detail: "kB",
-    peers: ["etcd", "Consul"],
-  },
-];
-
-/** The table and its caption. @param last the peer in the last column @throws Error unless one run has all figures */
-export function headlineTable(headlines: readonly Headline[], runs: readonly Run[], last: "Redis" | "Consul" = "Redis"): string {
+/** The table and its caption. @throws Error unless one run has all figures */
+export function headlineTable(headlines: readonly Headline[], runs: readonly Run[]): string {
   const run = runOf(headlines, runs);
   const lines = headlines.map((headline) => {
-    const { title, measure, detail, peers } = headline;
+    const { title, measure, detail } = headline;
     const cell = (system: string): string => {
       const second = detail === undefined ? undefined : figuresOf(rowOf(run, { ...headline, measure: detail }))[system];
       return cellOf(rowOf(run, headline), system) + (second === undefined ? "" : ` (${figure(second)})`);
     };
-    const lastCell = peers.includes("BullMQ") ? `${cell("BullMQ")} with BullMQ` : cell(last);
-    return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), lastCell];
+    return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), cell("Redis")];
   });
-  const { etcd, Node } = run.versions;
+  const { etcd, Redis, Node } = run.versions;
   const caption = `${run === runs[0] ? "One" : "An earlier"} run with rounds of ${run.seconds} s on ${run.machine}, with Node ${Node}.`;
-  return `${figureTable(["Quorate", `etcd ${etcd}`, `${last} ${run.versions[last]}`], lines)}\n\n_${caption}_`;
+  return `${figureTable(["Quorate", `etcd ${etcd}`, `Redis ${Redis}`], lines)}\n\n_${caption}_`;
 }
 
 /** A bar for each headline and peer. @throws Error unless one run has all figures */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { HEADLINES, MORE_HEADLINES, headlineBars } from "./headlines.ts";
+import { HEADLINES, headlineBars } from "./headlines.ts";
 import { withFigures } from "./performance-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { NamedRow, Run } from "./row.ts";
@@ -81,47 +81,25 @@ const appRun = runOf(
   ...HEADLINES.flatMap(({ workload, measure }) => [of(workload, measure, 200, { Redis: 800 }), of(workload, "median ms", 8, { Redis: 2 })]),
 );
 
-const otherRun = (jobPeers: Record<string, number>): Run =>
-  runOf(
-    of("locked update, 20 callers", "updates/s", 300, { Redis: 100 }),
-    of("steady load", "jobs/s", 400, jobPeers),
-    of("three members, leader killed", "ms without writes", 10),
-    of("100,000 keys of 256 B", "memory MB", 150),
-  );
-
-test("the headlines show a dash for a peer that lacks the operation, and a later run replaces the caption", () => {
+test("the headlines have a column for each peer, and a later run replaces the caption", () => {
   const page = withFigures(withFigures(pageOf("headlines"), [appRun]), [{ ...appRun, machine: "8 cores" }]);
+  expect(page).toContain("| etcd 3.7.4 | Redis 7.0.15 |");
   expect(page).toContain("| App reads a key | requests/s (median ms) | 200 (8.00) | 100 (100) | **800** (2.00) |");
-  expect(page).toContain("| 200 (8.00) | – | **800** (2.00) |");
   expect(page).toContain("|\n\n_One run with rounds of 2 s on 8 cores, with Node 24.0.0._\n\nMore.");
 });
 
-test("the headlines have the rate after idling, and distant members", () => {
-  const page = withFigures(pageOf("headlines"), [appRun]);
-  expect(page).toContain("| requests/s after idling | 200 | 100 | **800** |");
-  expect(page).toContain("apart | ms at the leader | 200 | **100** | – |");
-});
-
-test("the headlines name their peers, and say if their run is an earlier one", () => {
-  const page = withFigures(pageOf("more-headlines"), [appRun, otherRun({ BullMQ: 800, "Graphile Worker": 900 })]);
-  expect(page).toContain("| jobs/s | 400 | – | **800** with BullMQ |");
-  expect(page).toContain("_An earlier run with");
-});
-
-test("the headline of the fleet has Consul in place of Redis", () => {
-  const check = "check 2,000 instances, unchanged";
-  const run = runOf(of(check, "store CPU ms", 1, { Consul: 50 }), of(check, "kB", 2, { Consul: 30 }));
-  const page = withFigures(pageOf("fleet-headlines"), [{ ...run, versions: { ...run.versions, Consul: "1.7.3" } }]);
-  expect(page).toContain("| etcd 3.7.4 | Consul 1.7.3 |");
-  expect(page).toContain("| **1.00** (2.00) | 100 (100) | 50.0 (30.0) |");
+test("the headlines say if their run is an earlier one", () => {
+  expect(withFigures(pageOf("headlines"), [runOf(row("put", 1)), appRun])).toContain("_An earlier run with");
 });
 
 test("a run that skipped a peer of the headlines is refused", () => {
-  expect(() => withFigures(pageOf("more-headlines"), [otherRun({})])).toThrow("no figure of BullMQ");
+  const withoutRedis = runOf(...appRun.rows.map((one) => ({ ...one, others: {} })));
+  expect(() => withFigures(pageOf("headlines"), [withoutRedis])).toThrow("no figure of Redis");
 });
 
 test("the chart draws a lower rate and a higher cost on the peer's side", () => {
-  const chart = ratioChart(headlineBars(MORE_HEADLINES, [otherRun({ BullMQ: 800 })]).slice(-3));
+  const bars = headlineBars(HEADLINES, [appRun]);
+  const chart = ratioChart([...bars.slice(0, 2), ...bars.slice(-1)]);
   const numbers = [...chart.matchAll(/text-anchor="(\w+)">([\d.]+×)/g)].map(([, anchor, number]) => `${anchor} ${number}`);
-  expect(numbers).toEqual(["end 2.0×", "start 10.0×", "end 1.5×"]);
+  expect(numbers).toEqual(["start 2.0×", "end 4.0×", "end 2.0×"]);
 });

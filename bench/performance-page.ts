@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
 import { comparisonTable } from "./comparison.ts";
 import { gatewayTable } from "./gateway/table.ts";
-import { FLEET_HEADLINES, HEADLINES, MORE_HEADLINES, headlineBars, headlineTable } from "./headlines.ts";
+import { HEADLINES, README_HEADLINES, headlineBars, headlineTable } from "./headlines.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { Run } from "./row.ts";
 import { runWith, withRun } from "./stored-runs.ts";
@@ -24,7 +24,7 @@ const GENERATED = /^(<!-- figures: (.+) -->\n\n)(?:\|.*\n)+(?:\n_.*_\n)?/gm;
 const OMITTED = /^p50 ms|^all three/;
 
 /**
- * Replaces the generated tables of a page. A comment names `headlines`, `more-headlines`, `fleet-headlines`, `setup`, or workloads.
+ * Replaces the generated tables of a page. A comment names `headlines`, `setup`, or workloads.
  * @param runs the latest first
  * @throws Error if no single run has all workloads of a table
  */
@@ -33,9 +33,7 @@ export function withFigures(page: string, runs: readonly Run[]): string {
 }
 
 function tableOf(contents: string, runs: readonly Run[]): string {
-  if (contents === "headlines") return headlineTable(HEADLINES, runs);
-  if (contents === "more-headlines") return headlineTable(MORE_HEADLINES, runs);
-  if (contents === "fleet-headlines") return headlineTable(FLEET_HEADLINES, runs, "Consul");
+  if (contents === "headlines") return headlineTable(README_HEADLINES, runs);
   if (contents === "setup") return setupTable(runs);
   const names = contents.split(" ");
   const run = runWith(runs, "name", names);

@@ -18,7 +18,7 @@ import { incidentSuite } from "./incident.ts";
 import { ConsoleLab } from "./lab.ts";
 import { pastSuite } from "./past.ts";
 import { recipesSuite } from "./recipes.ts";
-import { fillRemainingPages, fillWithSamples } from "./sample.ts";
+import { addSampleServices, fillRemainingPages, fillWithSamples } from "./sample.ts";
 import { longValuesSuite } from "./long-values.ts";
 import { truthSuite } from "./truth.ts";
 
@@ -51,7 +51,7 @@ const PLACES: readonly { readonly place: string; readonly picture?: Appearance }
   { place: "past/deleted" },
   { place: "leases" },
   { place: "locks" },
-  { place: "services" },
+  { place: "services", picture: "light" },
   { place: "queues" },
   { place: "queues/welcome-mails" },
   { place: "schedules" },
@@ -225,9 +225,10 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
       const points = (): Promise<number> =>
         page.evaluate(() => document.querySelector("polyline")?.getAttribute("points")?.split(" ").length ?? 0);
       for (let n = 0; place === "overview" && (await points()) < 10; n++) await lab.put("busy", String(n));
+      if (place === "services") await addSampleServices(lab);
       await page.getByRole("status").getByText("live").waitFor();
       await page.waitForFunction(() => [...document.querySelectorAll("td span")].every((cell) => cell.textContent !== "…")); // countdowns
-      await page.setViewportSize(PICTURE);
+      await page.setViewportSize(place === "services" ? { ...PICTURE, height: 340 } : PICTURE);
       await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${place}-${look}.png`) });
     };
   });

@@ -65,3 +65,14 @@ export async function fillRemainingPages(lab: ConsoleLab): Promise<void> {
   const schedule = { cron: "30 4 * * *", tz: "Europe/Berlin", queue: "reports" };
   await fetch(`${lab.url}/v1/schedules/nightly`, { method: "PUT", body: JSON.stringify(schedule) });
 }
+
+/** Adds services in each state for the picture of the README. One of them is down after two seconds. */
+export async function addSampleServices(lab: ConsoleLab): Promise<void> {
+  const { services } = connectAll(lab.url);
+  const versions = { orders: ["1.8.2", "1.8.2", "1.8.2", "1.9.0"], prices: ["41"], search: ["3.1.0", "3.1.0"], mailer: ["0.9.4", "0.9.4"] };
+  for (const [name, all] of Object.entries(versions)) {
+    const ttl = name === "mailer" ? "2s" : "1h";
+    for (const [n, version] of all.entries()) await services.announce(name, `${name}-${n}`, { address: `10.1.${n}.7`, version }, { ttl });
+  }
+  await lab.page.locator('tr[data-service="mailer"][data-state=down]').waitFor();
+}

@@ -28,7 +28,10 @@ test.skipIf(!isInstalled("nginx"))("the locked update of the README works behind
   });
   expect(response.ok, await response.clone().text()).toBe(true);
   const { token } = (await response.json()) as { readonly token: string };
-  writeFileSync(join(folder, "invoices.mts"), /```ts\n(.*?)```/s.exec(readFileSync(join(PROJECT_ROOT, "README.md"), "utf8"))![1]!);
+  writeFileSync(
+    join(folder, "invoices.mts"),
+    /```ts\n(\/\/ invoices\.ts\n.*?)```/s.exec(readFileSync(join(PROJECT_ROOT, "README.md"), "utf8"))![1]!,
+  );
   writeFileSync(join(folder, "call-invoices.mjs"), CALLER);
   const call = (secret: string) => runCommand(process.execPath, [join(folder, "call-invoices.mjs"), nginx.url, secret]);
 
