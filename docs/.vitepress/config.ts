@@ -10,39 +10,53 @@ const DOCS = join(import.meta.dirname, "..");
 /** Pages for contributors, which would crowd out the results that users search for. */
 const NOT_SEARCHED = /^(internals|formats)\//;
 
+/** The default theme is too narrow for a sample of 80 columns. This makes room, and shows the outline only where both fit. */
+const WIDE_SAMPLES = `
+  #app .VPDoc.has-aside .content-container { max-width: 736px; }
+  @media (width < 1440px) { #app .VPDoc .aside { display: none; } }
+`;
+
 interface Link {
   readonly text: string;
   readonly link: string;
 }
 
+/** The pages that take a user from installation to production, in reading order. */
+const MANUAL = [
+  "getting-started/installation",
+  "getting-started/concepts",
+  "getting-started/gateway",
+  "getting-started/quick-start",
+  "recipes/services",
+  "recipes/config",
+  "recipes/locks",
+  "guides/jobs",
+  "guides/testing",
+  "operations/deployment",
+  "operations/cluster",
+  "operations/troubleshooting",
+];
+
+/** A page, named by its heading. @param path without the extension */
+function linkTo(path: string): Link {
+  const [, title = path] = /^# (.+)$/m.exec(readFileSync(join(DOCS, `${path}.md`), "utf8")) ?? [];
+  return { text: title.replaceAll("`", ""), link: `/${path.replace(/README$/, "")}` };
+}
+
 /**
- * The pages of a folder, named by their headings.
+ * The pages of a folder that are not in the manual.
  * @param first pages to list first, in reading order; the others follow alphabetically
  */
 function pagesIn(folder: string, first: readonly string[] = []): Link[] {
   const names = readdirSync(join(DOCS, folder))
     .filter((name) => name.endsWith(".md"))
     .map((name) => name.slice(0, -".md".length));
-  return [...new Set([...first, ...names.toSorted()])].map((name) => {
-    const [, title = name] = /^# (.+)$/m.exec(readFileSync(join(DOCS, folder, `${name}.md`), "utf8")) ?? [];
-    return { text: title.replaceAll("`", ""), link: `/${folder}/${name === "README" ? "" : name}` };
-  });
+  const paths = [...new Set([...first, ...names.toSorted()])].map((name) => `${folder}/${name}`);
+  return paths.filter((path) => !MANUAL.includes(path)).map(linkTo);
 }
 
-const GETTING_STARTED = [
-  "quick-start",
-  "gateway",
-  "concepts",
-  "installation",
-  "cloudflare-workers",
-  "deno",
-  "node",
-  "nextjs-vercel",
-  "aws-lambda",
-];
+const PLATFORMS = ["cloudflare-workers", "deno", "node", "nextjs-vercel", "aws-lambda"];
 const OPERATIONS = [
-  "deployment",
-  "cluster",
   "tls",
   "helm",
   "durable-objects",
@@ -52,7 +66,6 @@ const OPERATIONS = [
   "history",
   "console",
   "monitoring",
-  "troubleshooting",
   "migrating",
   "upgrading",
   "upgrade-notes",
@@ -61,23 +74,33 @@ const OPERATIONS = [
 const reference = pagesIn("reference", ["guarantees", "limits-and-errors", "performance", "sdk", "v1", "cli", "configuration"]);
 const isOfSdk = ({ link }: Link): boolean => link.startsWith("/reference/sdk-");
 
-const sidebar = [
-  { text: "Getting started", items: [...pagesIn("getting-started", GETTING_STARTED), { text: "Examples", link: "/examples/" }] },
-  { text: "Guides", collapsed: true, items: pagesIn("guides", ["jobs", "javascript-client", "hono-middleware", "testing", "http"]) },
-  { text: "Recipes", collapsed: true, items: pagesIn("recipes", ["README", "locks", "queues"]) },
-  { text: "Operations", collapsed: true, items: pagesIn("operations", OPERATIONS) },
+const forUsers = [
+  { text: "Manual", items: MANUAL.map(linkTo) },
   {
     text: "Reference",
-    collapsed: true,
-    items: reference
-      .filter((page) => !isOfSdk(page))
-      .map((page) => (page.link === "/reference/sdk" ? { ...page, collapsed: true, items: reference.filter(isOfSdk) } : page)),
+    items: [
+      {
+        text: "Platforms and examples",
+        collapsed: true,
+        items: [...pagesIn("getting-started", PLATFORMS), { text: "Examples", link: "/examples/" }],
+      },
+      { text: "More recipes", collapsed: true, items: pagesIn("recipes", ["README", "queues"]) },
+      { text: "Clients and tools", collapsed: true, items: pagesIn("guides", ["javascript-client", "hono-middleware", "http"]) },
+      { text: "Operations", collapsed: true, items: pagesIn("operations", OPERATIONS) },
+      {
+        text: "APIs and limits",
+        collapsed: true,
+        items: reference
+          .filter((page) => !isOfSdk(page))
+          .map((page) => (page.link === "/reference/sdk" ? { ...page, collapsed: true, items: reference.filter(isOfSdk) } : page)),
+      },
+    ],
   },
-  {
-    text: "Internals",
-    collapsed: true,
-    items: [...pagesIn("internals", ["architecture", "contributing"]), { text: "Formats", collapsed: true, items: pagesIn("formats") }],
-  },
+];
+
+const forContributors = [
+  { text: "Internals", items: pagesIn("internals", ["architecture", "contributing"]) },
+  { text: "Formats", items: pagesIn("formats") },
 ];
 
 export default defineConfig({
@@ -85,6 +108,7 @@ export default defineConfig({
   description: "The coordination store for serverless and self-hosted systems: etcd's guarantees, reachable from anything that can fetch.",
   lang: "en",
   cleanUrls: true,
+  head: [["style", {}, WIDE_SAMPLES]],
   outDir: process.env["DOCS_OUT"] ?? join(DOCS, ".vitepress", "dist"),
   cacheDir: process.env["DOCS_CACHE"] ?? join(DOCS, ".vitepress", "cache"),
   rewrites: {
@@ -102,19 +126,19 @@ export default defineConfig({
     },
   },
   srcExclude: ["examples/**/*.ts"],
-  buildEnd: ({ outDir, site }) => writeFileSync(join(outDir, "llms.txt"), llmsText(site, sidebar)),
+  buildEnd: ({ outDir, site }) => writeFileSync(join(outDir, "llms.txt"), llmsText(site, [...forUsers, ...forContributors])),
   themeConfig: {
-    sidebar,
+    sidebar: { "/internals/": forContributors, "/formats/": forContributors, "/": forUsers },
     outline: [2, 3],
     search: {
       provider: "local",
       options: { _render: (source, env, markdown) => (NOT_SEARCHED.test(env.relativePath) ? "" : markdown.render(source, env)) },
     },
     nav: [
-      { text: "Quick start", link: "/getting-started/quick-start" },
+      { text: "Manual", link: "/getting-started/installation" },
       { text: "Recipes", link: "/recipes/" },
-      { text: "Operations", link: "/operations/deployment" },
-      { text: "Reference", link: "/reference/v1" },
+      { text: "HTTP API", link: "/reference/v1" },
+      { text: "Contributing", link: "/internals/contributing" },
     ],
   },
 });

@@ -129,7 +129,7 @@ test.each([
   ["backup-and-restore", "Without Compose"],
   ["backup-and-restore", "On Fly"],
 ])("the commands in %s, %s clear the data only if the backup is undamaged", (page, heading) => {
-  const chains = blocksUnder(page, heading)[0]!.replaceAll("&&\n", "&&").split("\n");
+  const chains = blocksUnder(page, heading)[0]!.replaceAll("\\\n", "").replaceAll("&&\n", "&&").split("\n");
   expect(chains.find((chain) => chain.includes("find /var/lib/quorate"))).toMatch(/snapshot status .*&&.*find /);
 });
 

@@ -83,6 +83,20 @@ test("shell commands mean the same in zsh", () => {
   expect(wrong).toEqual([]);
 });
 
+/** The site shows 80 columns of a sample, and hides the rest behind a scroll bar. */
+test("the samples of the README and the manual fit into 80 columns", () => {
+  const readme = PAGES.find(({ path }) => path === "README.md")!;
+  const [rows] = /^\| Get started.*\n.*\n.*/m.exec(readme.text)!;
+  const manual = PAGES.filter(({ path }) => rows.includes(`(${path})`));
+  expect(manual).toHaveLength(12);
+  const wide = [readme, ...manual].flatMap((page) =>
+    codeBlocks(page).flatMap(({ code, line }) =>
+      code.split("\n").flatMap((text, n) => (text.length > 80 ? [`${at(page, line + n)} ${text}`] : [])),
+    ),
+  );
+  expect(wide).toEqual([]);
+});
+
 /** Indented code blocks would go unchecked. */
 test("every code block is fenced", () => {
   const wrong = PAGES.flatMap((page) =>

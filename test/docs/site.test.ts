@@ -17,7 +17,9 @@ test("the site builds, without a dead link, its menu and llms.txt have every pag
   const { code, stdout, stderr } = await runCommand(process.execPath, [program, "build"]);
   vi.unstubAllEnvs();
   expect(code, `${stdout}${stderr}`).toBe(0);
-  const menu = readFileSync(join(out, "getting-started", "quick-start.html"), "utf8");
+  const menu = ["getting-started/quick-start", "internals/architecture"]
+    .map((page) => readFileSync(join(out, `${page}.html`), "utf8"))
+    .join("");
   const pages = readdirSync(DOCS, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".md") && !name.startsWith("."));
   const places = pages
     .filter((name) => !name.startsWith("examples/") && name !== "index.md") // examples are found on their list

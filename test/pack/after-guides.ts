@@ -87,7 +87,7 @@ export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
   "gateway.md": [
     step("until curl -fs http://127.0.0.1:8000/orders; do sleep 0.2; done", "…orders from …"),
     step("until curl -fs http://127.0.0.1:8000/prices; do sleep 0.2; done", '…{"tea":3}…'),
-    step("curl -fsS http://127.0.0.1:8000/", "…hello…"),
+    step("until curl -fsS http://127.0.0.1:8000/ | grep welcome; do sleep 0.2; done", "…welcome…"),
   ],
   "deno.md": addJobAndStop("deno.md", "main.ts", "http://127.0.0.1:8000"),
   "nextjs-vercel.md": [

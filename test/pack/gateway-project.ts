@@ -14,15 +14,18 @@ import { install, packedClient, packedServer } from "./install.ts";
 
 const PAGE = readPage("gateway.md");
 
-/** The commands from the installation to production. */
-export const COMMANDS: readonly string[] = blocksOf(PAGE)
-  .slice(1)
-  .flatMap(({ code }) => commandsOf(code));
+const commandsIn = (text: string): string[] => blocksOf(text).flatMap(({ code }) => commandsOf(code));
+const sectionOf = (heading: string): string => PAGE.split(/^## /m).find((section) => section.startsWith(`${heading}\n`))!;
+
+const [DEPLOYING, LATER] = sectionOf("Deploy").split("### Operate in production") as [string, string];
+
+/** The commands from the installation to production, without those that only show a result. */
+export const COMMANDS: readonly string[] = [sectionOf("Run them"), sectionOf("Secure the store"), DEPLOYING]
+  .flatMap(commandsIn)
+  .filter((command) => !command.startsWith("curl "));
 
 const [, ADMIN_FLAGS] = /add `(--endpoints .*?)`/.exec(PAGE)!;
-const OPERATIONS = [...PAGE.matchAll(/`(quorate .*?)`/g)].map(([, command]) =>
-  command!.includes("--endpoints") ? command! : `${command} ${ADMIN_FLAGS}`,
-);
+const OPERATIONS = [...commandsIn(sectionOf("Operate")).map((command) => `${command} ${ADMIN_FLAGS}`), ...commandsIn(LATER)];
 
 /** Text of the page, and what is typed instead. */
 type Replacements = Readonly<Record<string, string>>;

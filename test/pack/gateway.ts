@@ -116,7 +116,7 @@ test.skipIf(runtime("deno") === undefined || workerd === undefined || !hasOpenss
 ] as const)("gateway.md fails no request with %s", { timeout: INSTALL_MS }, async ([, platformOf]) => {
   const project = new GatewayProject();
   const { startStore, startGateway, stopSignal } = await platformOf(project);
-  const startOrders = (id: string) => project.start("orders.ts", { "node --env-file=.env": `ID=${id} node --env-file=orders.env` });
+  const startOrders = (id: string) => project.start("orders.ts", { "ID=first": `ID=${id}`, "=.env": "=orders.env", " >first.log": "" });
   const deployPrices = async (): Promise<ServerProcess> => {
     const prices = await serveOnDeno(project, "prices.ts");
     await project.run("prices.env announce.ts", { "https://v1.shop.example": prices.url });
@@ -141,9 +141,9 @@ test.skipIf(runtime("deno") === undefined || workerd === undefined || !hasOpenss
   const second = await startOrders("second");
   await traffic.until("POST /orders", "orders from second");
 
-  await project.run("service maintenance", { ID: "first" });
+  await project.run("service maintenance orders first --endpoints");
   await traffic.until("POST /orders", "orders from second", 30);
-  await project.run("service maintenance", { ID: "first --off" });
+  await project.run("service maintenance orders first --off");
   await traffic.until("POST /orders", "orders from first");
 
   expect(second.output()).not.toContain(TASK);

@@ -31,7 +31,7 @@ type. In a .env file, a value in quotes is text, and others get their type as ar
 the file lacks are kept and listed.`;
 
 export function publishCommand(): Command {
-  const command = newCommand("publish", "publish the values of a file or of arguments in one revision");
+  const command = newCommand("publish", "publish a YAML, JSON or .env file, or KEY=VALUE arguments, in one revision");
   command.usage("[options] <namespace> [file] [key=value...]");
   command.argument("<namespace>", "name of the configuration");
   command.argument(
