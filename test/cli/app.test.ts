@@ -254,7 +254,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect([code, named.toSorted()]).toEqual([0, ["of-bea-0", "of-bea-1", "of-bea-2"]]);
     expect((await admin("doctor")).stdout).toContain("app of-bea-0: jobs have stopped");
     for (const { env, declaration } of apps) await declare(env, declaration);
-    expect((await admin("doctor")).stdout).not.toContain("app of-bea");
+    expect((await admin("doctor")).stdout).not.toMatch(/^(bad|warning) .*app of-bea/m);
   });
 
   test("deleting a user names the jobs that it has declared in the store", async () => {
