@@ -1,5 +1,5 @@
 /**
- * Writes the figures of a run into the performance page, its chart and the README: `npm run docs:performance -- FILE`, with a file that
+ * Writes the figures of a run into the pages on performance, their chart and the README: `npm run docs:performance -- FILE`, with a file that
  * `npm run bench -- --json FILE` has written. The run is added to bench/results.json, from which the other workloads keep their figures.
  * Each generated part follows a comment that says what it contains.
  */
@@ -15,7 +15,11 @@ import type { Run } from "./row.ts";
 import { runWith, withRun } from "./stored-runs.ts";
 
 const ROOT = join(import.meta.dirname, "..");
-const PAGES = [join(ROOT, "docs", "reference", "performance.md"), join(ROOT, "README.md")];
+const PAGES = [
+  join(ROOT, "docs", "reference", "performance.md"),
+  join(ROOT, "docs", "internals", "benchmarks.md"),
+  join(ROOT, "README.md"),
+];
 const CHART = join(ROOT, "docs", "reference", "performance.svg");
 const RESULTS = join(import.meta.dirname, "results.json");
 /** A comment such as `<!-- figures: put range -->`, the table after it, and its caption in italics if it has one. */
