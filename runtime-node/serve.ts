@@ -59,8 +59,11 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   process.on("SIGHUP", postponeReload);
   const emptyStart = emptyStartLines(settings, process.env);
   let server: RunningServer;
+  let hasRootPassword: boolean;
   try {
-    server = await startServer(settings, { logger, rootPassword: rootPasswordIn(process.env, (warning) => logger.warn(warning)) });
+    const rootPassword = rootPasswordIn(process.env, (warning) => logger.warn(warning));
+    hasRootPassword = rootPassword !== undefined;
+    server = await startServer(settings, { logger, rootPassword });
   } catch (error) {
     if (error instanceof ConfigError) throw error;
     logger.fatal({ failure: plain(error) }, explain(error, settings));
@@ -95,7 +98,7 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   const { urls, dataDirectory, serving } = server;
   await Promise.resolve(); // lets the handler above run first, if the member's own log already has its removal
   if (removed) return;
-  if (!outputs.hasStandardOutput) console.log(banner(server, settings));
+  if (!outputs.hasStandardOutput) console.log(banner(server, settings, hasRootPassword));
   logger.info({ urls, dataDirectory, pid: process.pid, runtime: runtimeName() }, "listening");
   void serving.then(() => {
     logger.info("ready to serve");
@@ -134,15 +137,20 @@ function runtimeName(): string {
   return `${name} ${version}`;
 }
 
-function banner({ urls, dataDirectory }: RunningServer, settings: Settings): string {
+function banner({ urls, dataDirectory }: RunningServer, settings: Settings, hasRootPassword: boolean): string {
+  const user = hasRootPassword ? " -u root" : "";
   const [, tls, socket] = /^unix(s?):\/\/(.*)$/s.exec(urls[0]!) ?? [];
   if (socket !== undefined) {
     const flags = tls === "" ? "" : `${tlsFlags(settings, dataDirectory)} `;
-    const curl = `curl ${flags}--unix-socket ${socket} ${tls === "" ? "http" : "https"}://localhost/v1/kv/greeting`;
+    const curl = `curl${user} ${flags}--unix-socket ${socket} ${tls === "" ? "http" : "https"}://localhost/v1/kv/greeting`;
     return [`Listening on ${urls.join(", ")}`, `Data in ${dataDirectory}`, `Try: ${curl} -XPUT -d hello`, `     ${curl}`].join("\n");
   }
-  const url = urls[0]!.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:");
-  const curl = url.startsWith("https:") ? `curl ${tlsFlags(settings, dataDirectory)}` : "curl";
+  const local = urls[0]!.replace("//0.0.0.0:", "//127.0.0.1:").replace("//[::]:", "//[::1]:");
+  // The operator's certificate is valid for the name that clients use, and often for no local address.
+  const hasOwnCertificate = local.startsWith("https:") && settings["cert-file"] !== undefined;
+  const advertised = settings["advertise-client-urls"]?.find((one) => one.startsWith("https:"));
+  const url = hasOwnCertificate ? (advertised ?? local) : local;
+  const curl = url.startsWith("https:") ? `curl ${tlsFlags(settings, dataDirectory)}${user}` : `curl${user}`;
   return [
     `Listening on ${urls.join(", ")}`,
     `Data in ${dataDirectory}`,

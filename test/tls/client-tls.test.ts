@@ -366,6 +366,21 @@ describe.skipIf(!hasOpenssl())("--auto-tls", () => {
     );
   });
 
+  test("the suggested command has the name in the certificate, and a user if there is a root password", async () => {
+    const port = await freePort();
+    const advertised = `https://localhost:${port}`;
+    const process = await startQuorate({
+      port,
+      waitReady: false,
+      env: { ETCD_ROOT_PASSWORD: "secret" },
+      flags: ["--listen-client-urls", `https://127.0.0.1:${port}`, "--advertise-client-urls", advertised, ...withCertificate()],
+    });
+    processes.push(process);
+    await untilTrue(() => process.output().includes("Console: "), { what: process.output });
+    expect(process.output()).toContain(`Try: curl --cacert CA.pem -u root ${advertised}/v1/kv/greeting`);
+    expect(process.output()).toContain(`Console: ${advertised}/console`);
+  });
+
   test("has no effect if a certificate is configured", async () => {
     const { port, process } = await start("--auto-tls", ...withCertificate());
     expect(await shown(port)).toBe("CN=server");
