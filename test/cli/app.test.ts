@@ -319,6 +319,14 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect((await admin(`app rotate saved --out ${file}`)).stderr).toContain("tracked by Git");
   });
 
+  test("a file that loses addresses for failover is reported", async () => {
+    const file = join(tempDir("app"), ".env");
+    await app(`create failover --out ${file}`);
+    writeFileSync(file, readFileSync(file, "utf8").replace(/^QUORATE_URL=.*/m, "$&,http://127.0.0.1:1/ns/failover"));
+    expect((await admin(`app rotate failover --out ${file}`)).stderr).toContain("had 2 addresses, and now has 1");
+    expect((await admin(`app rotate failover --out ${file}`)).stderr).not.toContain("addresses");
+  });
+
   test("a file that was saved on Windows keeps its line endings", async () => {
     const file = join(tempDir("app"), ".env");
     writeFileSync(file, "\uFEFFQUORATE_URL=old\r\nOTHER=Grüße");

@@ -101,6 +101,7 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
       print.show({ simple: () => utf8Encode(`Wrote the credentials of ${whose} to ${out}\n`), json: () => ({ name, service, file: out }) });
       if (kept !== undefined && kept !== token)
         printError("Note: the file's token was invalid, had been rotated or had other grants. Deploy the new one.");
+      warnOfLostAddresses(out, saved["QUORATE_URL"] ?? "", url);
     }
     if (overlap !== undefined) printError(`Note: ${rotationNote(flags, servesJobs)}`);
     else if (!status.authEnabled && servesJobs) printError(`Note: ${jobsNote}`);
@@ -140,6 +141,14 @@ function checkNoOtherService(savedToken: string | undefined, { service, out }: A
   const saved = serviceOfUser(userOfToken(savedToken ?? "") ?? "");
   if (saved === undefined || saved === service) return;
   throw new CommandError(`${out} has the token of the service ${saved}: pass --service ${saved}, or choose another file`, EXIT.usage);
+}
+
+/** With fewer addresses, the program no longer fails over to all members. No URL is quoted, because it may contain a password. */
+function warnOfLostAddresses(file: string, savedUrls: string, urls: string): void {
+  const [before, now] = [savedUrls.split(",").length, urls.split(",").length];
+  if (now >= before) return;
+  const advice = "To keep failing over to all members, add the others to the file again, and pass them all in --endpoints next time";
+  printError(`Warning: QUORATE_URL in ${file} had ${before} addresses, and now has ${now}. ${advice}.`);
 }
 
 function rotationNote({ service, overlap, revoke }: AppFlags, servesJobs: boolean): string {
