@@ -239,7 +239,8 @@ export function downText(one: Omit<DownService, "service">): string {
 /** A line for each service without a usable instance. */
 function downLines({ down }: Partial<Incident>): readonly IncidentLine[] {
   const lines = (down?.first ?? []).map((one): IncidentLine => {
-    const advice = one.cause === "expired" ? ". Start it again, or if it is retired, run quorate service remove with its name" : "";
+    const advice =
+      one.cause === "expired" ? ". Start it again, or if it is no longer needed, run quorate service remove with its name" : "";
     return { what: `service ${one.service}`, state: one.cause === "draining" ? "warning" : "bad", found: downText(one) + advice };
   });
   // The worst come first, so the last line tells how bad the others can be.
