@@ -233,6 +233,7 @@ test("tokens that may only take from different limits share the longer lease, at
 test.each(["services/a", "services/a/pick", "config/a"])(
   "a repeated read of %s takes as few rows with 100 entries as with 10",
   async (path) => {
+    advance(0); // as on Workers, no time passes during work: after a slow read, the scheduler reads rows to see whether it was light
     const rowsWith = async (size: number): Promise<number> => {
       // This format has no cache of pages, which would hide reads.
       const { db, wake } = objectOf(rowStorage());
