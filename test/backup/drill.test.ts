@@ -5,8 +5,8 @@ import { expect, test } from "vitest";
 import { type Block, playSession } from "../../docs/examples/session.ts";
 import { parseName } from "../../runtime-node/backup/backup-names.ts";
 import { COMMAND_MS, PRACTICE_CLUSTER, RECOVERY_DRILL, withLongerWait } from "../docs/practice-cluster.ts";
+import { commandPath } from "../helpers/command-path.ts";
 import { freePorts } from "../helpers/free-port.ts";
-import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { isInstalled } from "../helpers/start-s3.ts";
 import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
@@ -55,7 +55,7 @@ test(
       blocks.map((block) => ({ ...block, code: withLongerWait(block.code).replace(PORT, (port) => String(free[named.indexOf(port)])) })),
       {
         cwd: home,
-        env: { PATH: `${join(PROJECT_ROOT, "node_modules", ".bin")}:${process.env["PATH"]}`, HOME: home },
+        env: { PATH: `${commandPath()}:${process.env["PATH"]}`, HOME: home },
         show: (text) => void (printed += text),
         seen: (text) => text.replace(PORT, (port) => named[free.indexOf(Number(port))] ?? port),
         mayPrint: true,

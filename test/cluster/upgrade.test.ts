@@ -5,7 +5,7 @@ import { Agent } from "node:http";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
-import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
+import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { type ServerProcess, startServer } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { base64, callV3, callV3Until } from "./http.ts";
@@ -65,7 +65,7 @@ test.skipIf(process.platform !== "linux")(
       const url = `http://127.0.0.1:${ports[n - 1]}`;
       const addresses = ["--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", `http://127.0.0.23:1824${n}`];
       const dataDir = join(directory, `m${n}`);
-      const args = [join(PROJECT_ROOT, "runtime-node", "quorate.js"), "serve", "--name", `m${n}`, "--data-dir", dataDir, ...addresses];
+      const args = [QUORATE_SCRIPT, "serve", "--name", `m${n}`, "--data-dir", dataDir, ...addresses];
       return startServer({ name: `m${n}`, command: process.execPath, args, port: ports[n - 1]!, dataDir, waitReady: false });
     };
     const servers = await Promise.all([1, 2, 3].map(start));

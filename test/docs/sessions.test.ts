@@ -10,6 +10,7 @@ import { expect, test } from "vitest";
 import { type Block, blocksOf, playSession } from "../../docs/examples/session.ts";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
 import { atEnd } from "../helpers/at-end.ts";
+import { commandPath } from "../helpers/command-path.ts";
 import { PATH } from "../helpers/etcdctl.ts";
 import { freePort, freePorts } from "../helpers/free-port.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
@@ -69,7 +70,7 @@ test.concurrent.for(played)("$path", { timeout: 10 * WAIT_TIMEOUT_MS }, async ({
   const home = clone();
   const { here, there, ports } = await ownAddresses(blocks, home);
   const env = {
-    PATH: `${join(PROJECT_ROOT, "node_modules", ".bin")}:${PATH}`,
+    PATH: `${commandPath()}:${join(PROJECT_ROOT, "node_modules", ".bin")}:${PATH}`,
     HOME: home,
     QUORATE_ENDPOINTS: `http://127.0.0.1:${ports["2379"]}`,
     STORE_PORT: ports["2379"]!,

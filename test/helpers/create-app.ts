@@ -1,16 +1,14 @@
 /** Secures a store and creates an app in it, with the commands that a user types. */
-import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { runCommand } from "./run-command.ts";
-import { PROJECT_ROOT } from "./start-quorate.ts";
+import { QUORATE_SCRIPT } from "./start-quorate.ts";
 
 export type AppVariables = Readonly<Record<"QUORATE_URL" | "QUORATE_TOKEN" | "QUORATE_SIGNING_SECRET", string>>;
 
 /** @param adminToken of a store on Workers; without it, authentication is enabled first */
 export async function createApp(name: string, urls: readonly string[], adminToken?: string): Promise<AppVariables> {
   const quorate = async (...args: string[]): Promise<string> => {
-    const script = join(PROJECT_ROOT, "runtime-node", "quorate.js");
-    const { code, stdout, stderr } = await runCommand(process.execPath, [script, ...args, "--endpoints", urls.join(",")]);
+    const { code, stdout, stderr } = await runCommand(process.execPath, [QUORATE_SCRIPT, ...args, "--endpoints", urls.join(",")]);
     if (code !== 0) throw new Error(`quorate ${args.join(" ")}: ${stderr}`);
     return stdout;
   };

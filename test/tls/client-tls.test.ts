@@ -13,7 +13,7 @@ import { ETCDCTL } from "../helpers/etcdctl.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { etcdVersion } from "../helpers/start-etcd.ts";
-import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
+import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -210,10 +210,7 @@ describe.skipIf(!hasOpenssl())("other uses of TLS", () => {
     const { cert, key } = authority.issue("backup");
     const file = join(directory, "backup.snap");
     const save = (...flags: string[]) =>
-      runCommand(process.execPath, [
-        join(PROJECT_ROOT, "runtime-node", "quorate.js"),
-        ...["snapshot", "save", file, "--endpoints", url, ...flags],
-      ]);
+      runCommand(process.execPath, [QUORATE_SCRIPT, "snapshot", "save", file, "--endpoints", url, ...flags]);
     expect(await save("--cacert", authority.cert)).toMatchObject({ code: 1, stderr: expect.stringContaining("no snapshot from") });
     expect(await save("--cacert", authority.cert, "--cert", cert, "--key", server.key)).toMatchObject({
       code: 128,
@@ -225,9 +222,8 @@ describe.skipIf(!hasOpenssl())("other uses of TLS", () => {
 
   test("a command that cannot connect says which flags are missing", async () => {
     const { url, process: member } = await start(...withCertificate(), ...withAuthority());
-    const quorate = join(PROJECT_ROOT, "runtime-node", "quorate.js");
     const errorOf = async (endpoint: string, ...flags: string[]) =>
-      (await runCommand(process.execPath, [quorate, "get", "a", "--endpoints", endpoint, ...flags])).stderr;
+      (await runCommand(process.execPath, [QUORATE_SCRIPT, "get", "a", "--endpoints", endpoint, ...flags])).stderr;
     const other = new Authority(tempDir("tls-other"), "other").issue("eve");
     const trusting = ["--cacert", authority.cert];
     expect(await errorOf(url)).toMatch(
