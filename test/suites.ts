@@ -32,6 +32,10 @@ const REPETITIONS = [
   // file-storage/recovery, simulation/log/log-run and cluster/damage
   "adapters/file-storage/crash.test.ts",
   "test/cluster/every-bit.test.ts",
+  // conformance/{one-member,cluster-and-grpc}
+  "test/conformance/leader.test.ts",
+  // pack/pack, with the gateway on Deno, and the tests in test/worker
+  "test/pack/gateway-on-workers.test.ts",
 ];
 
 /** Integration tests that the matrix suite runs too, with more cases: see helpers/matrix.ts. */
@@ -141,7 +145,8 @@ const HEAVY = [
   "test/browser/*.test.ts",
   "test/console/{console,jobs,keyboard,namespaces,one-connection,partition,push,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
-  "test/{pack/pack,pack/prepare,pack/git-install,clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
+  "test/pack/{pack,prepare,git-install,gateway-on-workers}.test.ts",
+  "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
   "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];
 

@@ -1,4 +1,4 @@
-/** The cases recorded from etcd, on members of a cluster and over gRPC. */
+/** The cases recorded from etcd, on a follower of a cluster and over gRPC. */
 import { testCases } from "./targets.ts";
 
-testCases(["the leader of three", "a follower of three", "a member alone, over gRPC"]);
+testCases(["a follower of three", "a member alone, over gRPC"]);
