@@ -3,7 +3,6 @@ import { RATE_AFTER_IDLE } from "./cold-and-warm.ts";
 import { advantage, cellOf, figureTable, figuresOf } from "./comparison.ts";
 import type { Bar } from "./ratio-chart.ts";
 import { type Row, type Run, figure } from "./row.ts";
-import { runWith } from "./stored-runs.ts";
 
 interface Headline {
   readonly title: string;
@@ -49,9 +48,8 @@ export const HEADLINES: readonly Headline[] = [
 /** The table of the README: a read, the locked update that it shows, and the workload in which etcd is faster. */
 export const README_HEADLINES: readonly Headline[] = [READ, LOCKED_UPDATE, SEPARATE_CLIENTS];
 
-/** The table and its caption. @throws Error unless one run has all figures */
-export function headlineTable(headlines: readonly Headline[], runs: readonly Run[]): string {
-  const run = runOf(headlines, runs);
+/** The table and its caption. @throws Error if the run lacks a figure */
+export function headlineTable(headlines: readonly Headline[], run: Run): string {
   const lines = headlines.map((headline) => {
     const { title, measure, detail } = headline;
     const cell = (system: string): string => {
@@ -61,13 +59,12 @@ export function headlineTable(headlines: readonly Headline[], runs: readonly Run
     return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), cell("Redis")];
   });
   const { etcd, Redis, Node } = run.versions;
-  const caption = `${run === runs[0] ? "One" : "An earlier"} run with rounds of ${run.seconds} s on ${run.machine}, with Node ${Node}.`;
+  const caption = `One run with rounds of ${run.seconds} s on ${run.machine}, with Node ${Node}.`;
   return `${figureTable(["Quorate", `etcd ${etcd}`, `Redis ${Redis}`], lines)}\n\n_${caption}_`;
 }
 
-/** A bar for each headline and peer. @throws Error unless one run has all figures */
-export function headlineBars(headlines: readonly Headline[], runs: readonly Run[]): Bar[] {
-  const run = runOf(headlines, runs);
+/** A bar for each headline and peer. @throws Error if the run lacks a figure */
+export function headlineBars(headlines: readonly Headline[], run: Run): Bar[] {
   return headlines.flatMap((headline) => {
     const row = rowOf(run, headline);
     return headline.peers.map((peer) => ({
@@ -75,14 +72,6 @@ export function headlineBars(headlines: readonly Headline[], runs: readonly Run[
       factor: advantage(row.measure, row.ours, figuresOf(row)[peer]!),
     }));
   });
-}
-
-function runOf(headlines: readonly Headline[], runs: readonly Run[]): Run {
-  return runWith(
-    runs,
-    "workload",
-    headlines.map(({ workload }) => workload),
-  );
 }
 
 /** The row of a headline, with only the peers that it shows. */

@@ -3,7 +3,6 @@ import { HEADLINES, headlineBars } from "./headlines.ts";
 import { withFigures } from "./performance-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { NamedRow, Run } from "./row.ts";
-import { withRun } from "./stored-runs.ts";
 
 const pageOf = (contents: string): string => `Text.\n\n<!-- figures: ${contents} -->\n\n| old |\n| --- |\n| 1   |\n\nMore.\n`;
 const row = (name: string, ours: number, measure = "requests/s") => ({ name, workload: `v3 ${name}`, measure, ours, etcd: 100 });
@@ -17,51 +16,44 @@ const runOf = (...rows: readonly NamedRow[]): Run => ({
 });
 
 test("a table gets the rows that its comment names, with the better figure in bold", () => {
-  const page = withFigures(pageOf("put one"), [runOf(row("put", 250), row("watch", 7), row("put", 300, "p99 ms"), row("one", 50))]);
+  const page = withFigures(pageOf("put one"), runOf(row("put", 250), row("watch", 7), row("put", 300, "p99 ms"), row("one", 50)));
   expect(page).toContain(
     [
       "| v3 put | requests/s | **250** | 100 |",
       "|  | p99 ms | 300 | **100** |",
-      "| v3 one | requests/s | 50.0 | **100** |\n\n_From run 1._\n\nMore.\n",
+      "| v3 one | requests/s | 50.0 | **100** |\n\nMore.\n",
     ].join("\n"),
   );
   expect(page).not.toMatch(/old|watch/);
 });
 
 test("a higher rate is better also if words follow its unit", () => {
-  expect(withFigures(pageOf("put"), [runOf(row("put", 250, "requests/s after idling"))])).toContain("| **250** | 100 |");
+  expect(withFigures(pageOf("put"), runOf(row("put", 250, "requests/s after idling")))).toContain("| **250** | 100 |");
 });
 
 test("neither figure of a tie is bold", () => {
-  expect(withFigures(pageOf("put"), [runOf(row("put", 110))])).toContain("| 110 | 100 |");
+  expect(withFigures(pageOf("put"), runOf(row("put", 110)))).toContain("| 110 | 100 |");
 });
 
 test("each system has a column, with a dash where it has no figure", () => {
   const limit = { ...row("limit", 200), etcd: undefined, others: { Redis: 50 } };
-  const page = withFigures(pageOf("put limit"), [runOf({ ...row("put", 200), others: { Redis: 900 } }, limit)]);
+  const page = withFigures(pageOf("put limit"), runOf({ ...row("put", 200), others: { Redis: 900 } }, limit));
   expect(page).toContain("| Quorate | etcd | Redis |\n");
   expect(page).toContain("| 200 | 100 | **900** |\n| v3 limit | requests/s | **200** | – | 50.0 |\n");
 });
 
-test("a table is refused if a workload is missing, or if its workloads are from different runs", () => {
-  const runs = [runOf(row("put", 250)), runOf(row("watch", 7))];
-  expect(() => withFigures(pageOf("put one"), runs)).toThrow('no run has the workload "one"');
-  expect(() => withFigures(pageOf("headlines"), runs)).toThrow("app, get");
-  expect(() => withFigures(pageOf("put watch"), runs)).toThrow("measure them in one run: put; watch");
+test("a run that lacks a workload of the page is refused", () => {
+  const run = runOf(row("put", 250));
+  expect(() => withFigures(pageOf("put one"), run)).toThrow('the run has no workload "one"');
+  expect(() => withFigures(pageOf("headlines"), run)).toThrow("App reads a key");
 });
 
-test("a new run replaces only its workloads, and each table names its run", () => {
-  const runs = withRun([runOf(row("put", 250), row("watch", 7))], { ...runOf(row("put", 900)), seconds: 5 });
-  const page = withFigures(["setup", "put", "watch"].map(pageOf).join("\n"), runs);
-  expect(page).toMatch(/\| 1 \| Hardware.*--seconds 5.*\| 2 \| Hardware.*--seconds 2/s);
-  expect(page).toContain("| **900** | 100 |\n\n_From run 1._");
-  expect(page).toContain("| 7.00 | **100** |\n\n_From run 2, an earlier one._");
-  expect(withFigures(page, runs)).toBe(page);
-});
-
-test("a run is removed when all its workloads have been measured again", () => {
-  const [put, watch] = [runOf(row("put", 900)), runOf(row("watch", 8))];
-  expect(withRun(withRun([runOf(row("put", 250), row("watch", 7))], put), watch)).toEqual([watch, put]);
+test("a new run replaces the figures and the setup", () => {
+  const before = withFigures(["setup", "put"].map(pageOf).join("\n"), runOf(row("put", 250)));
+  const page = withFigures(before, { ...runOf(row("put", 900)), seconds: 5 });
+  expect(page).toContain("| Command | `npm run bench -- put --rounds 3 --seconds 5` |");
+  expect(page).toContain("| **900** | 100 |");
+  expect(page).not.toMatch(/250|--seconds 2/);
 });
 
 const of = (workload: string, measure: string, ours: number, others = {}): NamedRow => ({ ...row("any", ours, measure), workload, others });
@@ -72,7 +64,7 @@ test("the gateway's table has a line for each proxy, with whole numbers and the 
     name: "gateway",
     etcd: undefined,
   });
-  const page = withFigures(pageOf("gateway"), [runOf(count("failed", 2, 0), count("% at 1", 5, 1), count("% at 2", 95, 99))]);
+  const page = withFigures(pageOf("gateway"), runOf(count("failed", 2, 0), count("% at 1", 5, 1), count("% at 2", 95, 99)));
   expect(page).toContain("| Case | Proxy | Failed | Shares, % |\n");
   expect(page).toContain("| One hangs | Quorate | 2 | 5, 95 |\n|  | HAProxy | 0 | 1, 99 |\n");
 });
@@ -82,23 +74,19 @@ const appRun = runOf(
 );
 
 test("the headlines have a column for each peer, and a later run replaces the caption", () => {
-  const page = withFigures(withFigures(pageOf("headlines"), [appRun]), [{ ...appRun, machine: "8 cores" }]);
+  const page = withFigures(withFigures(pageOf("headlines"), appRun), { ...appRun, machine: "8 cores" });
   expect(page).toContain("| etcd 3.7.4 | Redis 7.0.15 |");
   expect(page).toContain("| App reads a key | requests/s (median ms) | 200 (8.00) | 100 (100) | **800** (2.00) |");
   expect(page).toContain("|\n\n_One run with rounds of 2 s on 8 cores, with Node 24.0.0._\n\nMore.");
 });
 
-test("the headlines say if their run is an earlier one", () => {
-  expect(withFigures(pageOf("headlines"), [runOf(row("put", 1)), appRun])).toContain("_An earlier run with");
-});
-
 test("a run that skipped a peer of the headlines is refused", () => {
   const withoutRedis = runOf(...appRun.rows.map((one) => ({ ...one, others: {} })));
-  expect(() => withFigures(pageOf("headlines"), [withoutRedis])).toThrow("no figure of Redis");
+  expect(() => withFigures(pageOf("headlines"), withoutRedis)).toThrow("no figure of Redis");
 });
 
 test("the chart draws a lower rate and a higher cost on the peer's side", () => {
-  const bars = headlineBars(HEADLINES, [appRun]);
+  const bars = headlineBars(HEADLINES, appRun);
   const chart = ratioChart([...bars.slice(0, 2), ...bars.slice(-1)]);
   const numbers = [...chart.matchAll(/text-anchor="(\w+)">([\d.]+×)/g)].map(([, anchor, number]) => `${anchor} ${number}`);
   expect(numbers).toEqual(["start 2.0×", "end 4.0×", "end 2.0×"]);
