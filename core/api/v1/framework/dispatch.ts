@@ -28,7 +28,7 @@ import { limitLists } from "./long-lists.ts";
 import { checkTxnsSize, limitFields } from "./long-txns.ts";
 import { withMissingGrant } from "./missing-grant.ts";
 import { decodeBytes } from "./percent.ts";
-import { GuardedStore } from "./guarded-store.ts";
+import { GUARD, GuardedStore } from "./guarded-store.ts";
 import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type LazyOperation, type Operation } from "./operation.ts";
@@ -285,8 +285,6 @@ export class Dispatcher {
 /** Three seconds in total, which is less than the default timeout of the client. */
 const [UPGRADE_POLLS, UPGRADE_POLL_MS] = [30, 100];
 const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
-/** Header of a write that may only happen while a lock or another hold is held. */
-const GUARD = "quorate-guard";
 
 /** What a stream acquires belongs to its connection, so each delivery needs its own, whatever its idempotency key. */
 function isStream({ hasEvents }: Entry, { query, request }: Head): boolean {

@@ -12,6 +12,9 @@ import { isReadOnly } from "../../../store/mvcc/transaction.ts";
 import { type Conditions, conditionsOf } from "./conditions.ts";
 import { MemberStore, type MemberStoreOptions, type MemberTxnOptions } from "../../member-store.ts";
 
+/** Header of a write that may only happen while a lock or another hold is held. */
+export const GUARD = "quorate-guard";
+
 export class GuardedStore extends MemberStore {
   readonly #conditions: Conditions;
 

@@ -5,6 +5,7 @@ import { entryOfPermission, permissionOfEntry } from "../../../tokens/role-entri
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
 import { checkAdmin, checkUnscoped } from "../../auth/authorised-member.ts";
 import { nameOf } from "../../auth/caller.ts";
+import { checkGuard } from "../framework/guard-checks.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { GROUPS } from "./operation-groups.ts";
@@ -45,6 +46,7 @@ const add = operation("PUT", "/v1/roles/{name}", () => ({
   params,
   replies,
   handle: async (call) => {
+    await checkGuard(call);
     await call.member.propose({ kind: "auth", change: { op: "roleAdd", name: call.params.name } }).catch((error: unknown) => {
       if (!isReason(error, "roleExists")) throw error;
     });
@@ -62,6 +64,7 @@ const grant = operation("POST", "/v1/roles/{name}/grant", () => ({
   handle: async (call) => {
     const granted = await entriesToChange(call);
     for (const entry of wantedIn(call.body.allow).filter((one) => !granted.includes(one))) {
+      await checkGuard(call);
       await call.member.propose({
         kind: "auth",
         change: { op: "roleGrant", name: call.params.name, permission: permissionOfEntry(entry) },
@@ -88,6 +91,7 @@ const revoke = operation("POST", "/v1/roles/{name}/revoke", () => ({
     if (missing !== undefined) throw errBadField("allow", `allow: ${JSON.stringify(missing)} is not granted to the role`);
     for (const entry of wanted) {
       const { key, end } = permissionOfEntry(entry);
+      await checkGuard(call);
       await call.member.propose({ kind: "auth", change: { op: "roleRevoke", name, key, end } }).catch((error: unknown) => {
         if (!isReason(error, "permissionNotGranted")) throw error; // it was named twice, or another request was first
       });

@@ -19,7 +19,6 @@ import { prefixOf } from "../../../../recipes/names.ts";
 import { keysUnder, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
 import { targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { commit } from "../../../../recipes/retry.ts";
-import { ROOT } from "../../../../store/auth/auth-store.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { readKey } from "../../../read-keys.ts";
@@ -35,7 +34,7 @@ import { empty, etagOf, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
-import { contextAs } from "../../jobs/job-context.ts";
+import { guardedRootContext } from "../../framework/guard-checks.ts";
 import { areJobsPaused } from "../../jobs/restore-keys.ts";
 import { RUN_OUTCOMES, problemOfSchedule, readOutcome } from "../../jobs/schedule-state.ts";
 import { planTargetOf, targetIn } from "./target-fields.ts";
@@ -228,17 +227,17 @@ const run = operation("POST", `${PATH}/run`, () => ({
 }));
 
 /** A write by the caller would make it the author. So the caller only proves that it may write, with a branch that never runs. */
-async function changePause(
-  { params: { name }, context, services, signal }: Call<{ readonly name: string }>,
-  isPaused: boolean,
-): Promise<ApiReply> {
+async function changePause(call: Call<{ readonly name: string }>, isPaused: boolean): Promise<ApiReply> {
+  const { context, services, signal } = call;
+  const { name } = call.params;
   await commit(context, txnOf([], [], [putOp(scheduleKey(name), EMPTY)]), { signal });
+  const root = await guardedRootContext(call);
   for (;;) {
     const found = await readSchedule(context, name, { signal });
     if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
     // Root would become the author of a schedule that has none.
     const isUntrusted = typeof found.by !== "string" && couldMisuse(services.member.store.auth, name, found.queue);
-    if (await setSchedulePaused(isUntrusted ? context : contextAs(services, ROOT), found, isPaused)) return empty(204);
+    if (await setSchedulePaused(isUntrusted ? context : root, found, isPaused)) return empty(204);
   }
 }
 

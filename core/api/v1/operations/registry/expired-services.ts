@@ -3,16 +3,15 @@ import * as z from "zod";
 import { nameOfSegment, segmentOf } from "../../../../recipes/names.ts";
 import type { ExpiredService } from "../../../../recipes/registry/expired-service.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
-import { ROOT } from "../../../../store/auth/auth-store.ts";
 import { checkAccess, checkCurrent, mayRead } from "../../../auth/authorised-member.ts";
 import { checkUser } from "../../../auth/before-proposing.ts";
 import { nameOf } from "../../../auth/caller.ts";
 import { readKey } from "../../../read-keys.ts";
 import { nameParam } from "../../framework/fields.ts";
+import { guardedRootContext } from "../../framework/guard-checks.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../jobs/expiry-records.ts";
-import { contextAs } from "../../jobs/job-context.ts";
 import { instancesUnder, readExpiries } from "../../jobs/service-scans.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -49,10 +48,13 @@ const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
   params: z.object({ name: nameParam }),
   query: z.object({ id: nameParam.optional().describe("Forget only this instance.") }),
   replies: { 204: { description: "They are forgotten, or there were none." } },
-  handle: async ({ member, services, caller, params: { name }, query: { id }, signal }) => {
+  handle: async (call) => {
+    const { member, services, caller, signal } = call;
+    const [{ name }, { id }] = [call.params, call.query];
     const { store } = services.member;
     const key = recordKey(segmentOf(name));
     await member.readBarrier();
+    const root = await guardedRootContext(call);
     for (;;) {
       checkAccess(store.auth, caller, "delete", instancesUnder(segmentOf(name)));
       const kv = readKey(store, key);
@@ -60,7 +62,7 @@ const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
       const record = parseRecord(kv);
       const instances = id === undefined ? [] : (record?.instances.filter((one) => one.id !== id) ?? []);
       const write = instances.length === 0 ? deleteOp(oneKey(key)) : putOp(key, encodeRecord({ ...record!, instances }));
-      const { succeeded } = await contextAs(services, ROOT).store.txn(txnOf([modifiedAt(key, kv.modRevision)], [write]), { signal });
+      const { succeeded } = await root.store.txn(txnOf([modifiedAt(key, kv.modRevision)], [write]), { signal });
       if (!succeeded) continue;
       // The write is root's, so the audit log would not show who asked for it.
       member.audit?.record({ operation: "expiredServiceForget", subject: name });

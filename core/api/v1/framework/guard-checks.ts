@@ -1,0 +1,35 @@
+/** `Quorate-Guard` for operations whose writes do not pass through the guarded store of their call. */
+import { EMPTY } from "../../../bytes/bytes.ts";
+import type { RecipeContext } from "../../../recipes/client-port.ts";
+import { txnOf } from "../../../recipes/requests.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
+import { AuthorisedMember } from "../../auth/authorised-member.ts";
+import { contextAs } from "../jobs/job-context.ts";
+import { conditionsOf } from "./conditions.ts";
+import { GUARD, GuardedStore } from "./guarded-store.ts";
+import type { Call } from "./operation.ts";
+
+type GuardedCall = Pick<Call, "request" | "store" | "services" | "signal">;
+
+/**
+ * Checks the guard of a request, if it has one, with the caller's permissions. It can be lost right afterwards, so rely on this alone only
+ * for commands that cannot have a condition.
+ * @throws QuorateError staleHolder, permissionDenied
+ */
+export async function checkGuard({ request, store, services, signal }: GuardedCall): Promise<void> {
+  const guard = request.header(GUARD);
+  if (guard === undefined) return;
+  const { compares, failureReads, errorFor } = conditionsOf({ [GUARD]: guard }, EMPTY, () => services.member.time().dueMs);
+  const { succeeded, responses } = await store.txn(txnOf(compares, [], failureReads), { signal });
+  if (!succeeded) throw errorFor(responses);
+}
+
+/** The store for writes that root makes on behalf of a caller. They keep the caller's guard. @throws QuorateError as `checkGuard` does */
+export async function guardedRootContext(call: GuardedCall): Promise<RecipeContext> {
+  const { request, services } = call;
+  const guard = request.header(GUARD);
+  if (guard === undefined) return contextAs(services, ROOT);
+  // Otherwise root's comparison would tell the caller about a key that it may not read.
+  await checkGuard(call);
+  return { store: new GuardedStore(new AuthorisedMember(services.member, { user: ROOT }), services, guard), host: services.host };
+}
