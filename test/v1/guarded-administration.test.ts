@@ -1,10 +1,12 @@
 /** A former holder's guard also stops operations that write as root, or without a transaction. */
-import { expect, onTestFinished, test } from "vitest";
-import { TestStore } from "../../testing/test-store.ts";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MemberStore } from "../../core/api/member-store.ts";
+import { isReadOnly } from "../../core/store/mvcc/transaction.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 
-/** Takes a lock, and returns functions that send requests with and without its guard. */
-async function holding(store: TestStore) {
+/** Starts a store and takes a lock. Returns functions that send requests with and without its guard. */
+async function holding() {
+  const store = await startTestStore();
   onTestFinished(() => store[Symbol.asyncDispose]());
   const { network } = store.client();
   const send = async (method: string, path: string, body?: object, headers = {}): Promise<string> => {
@@ -14,40 +16,72 @@ async function holding(store: TestStore) {
   };
   const [, guard] = /"guard":"(.*?)"/.exec(await send("POST", "locks/deploy?id=1&ttl=1h"))!;
   return {
+    store,
     send,
     guarded: (method: string, path: string, body?: object) => send(method, path, body, { "quorate-guard": guard }),
-    release: () => send("DELETE", "locks/deploy/1"),
+    release: () => network.fetch("http://store/v1/locks/deploy/1", { method: "DELETE" }),
   };
 }
+type Holding = Awaited<ReturnType<typeof holding>>;
 
+async function releaseNow({ store, release }: Holding): Promise<void> {
+  await store.run(release());
+}
+
+/** Releases the lock during the next request, after its guard was found to be held and before it writes. */
+async function releaseAfterCheck({ release }: Holding): Promise<void> {
+  const { txn } = MemberStore.prototype;
+  const spy = vi.spyOn(MemberStore.prototype, "txn");
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(async function (this: MemberStore, request, options) {
+    const result = await txn.call(this, request, options);
+    const isCheck = isReadOnly(request) && request.compare.length > 0;
+    if (!isCheck) return result;
+    spy.mockRestore();
+    await release();
+    return result;
+  });
+}
+
+const LOSSES = [
+  ["before the request", releaseNow],
+  ["between the check and the write", releaseAfterCheck],
+] as const;
 const STALE = /^409 .*stale_holder/;
 
-test("expired instances are removed only while the lock is held", async () => {
-  const store = await startTestStore();
-  const { send, guarded, release } = await holding(store);
+test.for(LOSSES)("expired instances are not removed if the lock is lost %s", async ([, lose]) => {
+  const held = await holding();
+  const { store, send, guarded } = held;
   for (const name of ["first", "second"]) await send("PUT", `services/${name}/a?ttl=2s`, { address: "10.0.0.1" });
   await store.advance(4_000);
   expect(await guarded("DELETE", "expired-services/first")).toMatch(/^204/);
-  await release();
+  await lose(held);
   expect(await guarded("DELETE", "expired-services/second")).toMatch(STALE);
   expect((await send("GET", "expired-services")).match(/first|second/g)).toEqual(["second"]);
 });
 
-test("a schedule is paused and resumed only while the lock is held", async () => {
-  const { send, guarded, release } = await holding(await startTestStore());
+test.for(LOSSES)("a schedule is not resumed if the lock is lost %s", async ([, lose]) => {
+  const held = await holding();
+  const { send, guarded } = held;
   await send("PUT", "schedules/nightly", { every: "1d", queue: "reports" });
   expect(await guarded("POST", "schedules/nightly/pause")).toMatch(/^204/);
-  await release();
+  await lose(held);
   expect(await guarded("POST", "schedules/nightly/resume")).toMatch(STALE);
   expect(await send("GET", "schedules/nightly")).toContain('"paused":true');
 });
 
+test("a guard tells nothing about a key that the caller may not read, although root writes", async () => {
+  const { send } = await holding();
+  expect(await send("DELETE", "expired-services/first", undefined, { "quorate-guard": "Secret@1" })).toMatch(/^403/);
+});
+
 test("a former holder changes no role", async () => {
-  const { send, guarded, release } = await holding(await TestStore.start());
+  const held = await holding();
+  const { send, guarded } = held;
   const [granted, other] = [{ allow: ["queues:a:put"] }, { allow: ["queues:b:put"] }];
   expect(await guarded("PUT", "roles/shop")).toMatch(/^200/);
   expect(await guarded("POST", "roles/shop/grant", granted)).toMatch(/^200/);
-  await release();
+  await releaseNow(held);
   const late = [
     await guarded("PUT", "roles/other"),
     await guarded("POST", "roles/shop/grant", other),
