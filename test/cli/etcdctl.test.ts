@@ -64,7 +64,8 @@ function comparable(output: string): string {
       .replace(/3\.[47]\.[0-9]+|[0-9.]+ kB|(<url>, )[0-9]+$/gm, "$1#")
       .replace(/(#, (?:true|false), (?:true|false), )[0-9]+, [0-9]+, [0-9]+/g, "$1#, #, #")
       .replace(/"compact_revision":[0-9]+/g, "")
-      .replace(/\b[0-9]{17,20}\b/g, "<id>")
+      // One lease ID in a thousand has no more decimal digits than a hexadecimal one, so its field identifies it.
+      .replace(/\b[0-9]{17,20}\b|(?<=":|" : )[0-9]{10,16}\b/g, "<id>")
       // In the order of ids, which come from addresses.
       .replace(/(ETCD_INITIAL_CLUSTER=")([^"]*)/g, (_, name: string, list: string) => name + list.split(",").sort().join(","))
       // A column of ids is as wide as the longest that is there.
@@ -84,6 +85,13 @@ function commandFile(name: string, text: string): string {
   writeFileSync(path, `#!/bin/sh\n${text}\n`, { mode: 0o755 });
   return path;
 }
+
+test("a random ID is masked by its notation, also if it is short", () => {
+  for (const id of ["7587883402347819521", "9223372036854775", "922337203685"]) {
+    expect(comparable(`{"ID":${id},"lease":${id}}\n"ID" : ${id}`)).toBe('{"ID":<id>,"lease":<id>}\n"ID" : <id>');
+  }
+  for (const id of ["694d9b2f5c1e0a04", "0123456789012345"]) expect(comparable(`lease ${id} granted`)).toBe("lease <hex> granted");
+});
 
 describe.skipIf(etcdVersion() === undefined)("scripts for etcdctl work with the name changed", () => {
   let theirs: Side;

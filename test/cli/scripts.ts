@@ -130,7 +130,7 @@ export const SCRIPTS: readonly Script[] = [
   script("members", "$CTL member list; $CTL member list -w table; $CTL member list -w json; $CTL member list -w fields"),
   script(
     "member add, update, promote, remove",
-    "$CTL member add x; echo $?; $CTL member add x --peer-urls=http://127.0.0.1:9999 --learner; ID=$($CTL member list | grep 9999 | cut -d, -f1); $CTL member list | grep 9999; $CTL member promote $ID; echo $?; $CTL member update $ID --peer-urls=http://127.0.0.1:9998; $CTL member remove $ID; $CTL member remove $ID; echo $?; $CTL member remove zz; echo $?",
+    "$CTL member add x; echo $?; $CTL member add x --peer-urls=http://127.0.0.1:9999 --learner; ID=$($CTL member list | grep unstarted | cut -d, -f1); $CTL member list | grep unstarted; $CTL member promote $ID; echo $?; $CTL member update $ID --peer-urls=http://127.0.0.1:9998; $CTL member remove $ID; $CTL member remove $ID; echo $?; $CTL member remove zz; echo $?",
   ),
   script(
     "endpoints",
