@@ -25,8 +25,8 @@ const EXHAUSTIVE_STORAGE_TESTS = [
 
 /** The files of the matrix suite. Each comment names the tests that cover the same ground in CI. */
 const REPETITIONS = [
-  // upgrade/{rolling,jobs} with the newest release, and upgrade/stored-data
-  "test/upgrade/{clients,snapshots}.test.ts",
+  // upgrade/{rolling,jobs,worker-mixed} with the newest release, and upgrade/stored-data
+  "test/upgrade/{clients,snapshots,worker}.test.ts",
   // simulation/simulation, sdk/{sdk,failed-calls}, recipes/{each-await,members,queue-schedule} and cluster/each-request
   "test/simulation/{explore,recipes/schedule,recipes/cluster-schedule,sdk/on-release}.test.ts",
   // file-storage/recovery, simulation/log/log-run and cluster/damage
@@ -34,14 +34,20 @@ const REPETITIONS = [
   "test/cluster/every-bit.test.ts",
   // conformance/{one-member,cluster-and-grpc}
   "test/conformance/leader.test.ts",
-  // pack/pack, with the gateway on Deno, and the tests in test/worker
-  "test/pack/gateway-on-workers.test.ts",
+  // pack/pack, with the guide for Node and the gateway on Deno, and the tests in test/worker
+  "test/pack/{gateway-on-workers,platform-guides}.test.ts",
+  // examples/examples, which runs the same app in workerd
+  "test/examples/shop.test.ts",
+  // durable-object-storage/sql-state-storage, which runs the contracts on Node's SQLite, and runtimes/conformance on workerd
+  "test/worker/contract.test.ts",
+  // deploy/{helm,recovery} and cluster/members
+  "test/deploy/helm-cluster.test.ts",
 ];
 
 /** Integration tests that the matrix suite runs too, with more cases: see helpers/matrix.ts. */
 export const HAS_MATRIX_CASES: readonly string[] = [
   ...["conformance", "members", "node-versions"].map((name) => `test/runtimes/${name}.test.ts`),
-  ...["jobs", "locked-update", "rolling", "surface", "worker"].map((name) => `test/upgrade/${name}.test.ts`),
+  ...["jobs", "locked-update", "rolling", "surface"].map((name) => `test/upgrade/${name}.test.ts`),
 ];
 
 /** A file belongs to the suite of the first rule that matches it. */
@@ -145,7 +151,7 @@ const HEAVY = [
   "test/browser/*.test.ts",
   "test/console/{console,jobs,keyboard,namespaces,one-connection,partition,push,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
-  "test/pack/{pack,prepare,git-install,gateway-on-workers}.test.ts",
+  "test/pack/{pack,prepare,git-install,gateway-on-workers,platform-guides}.test.ts",
   "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
   "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];

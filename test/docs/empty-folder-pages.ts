@@ -1,4 +1,4 @@
-/** The pages of docs/getting-started that install the packages in an empty folder. test/pack/getting-started.ts runs their commands. */
+/** The pages of docs/getting-started that install the packages in an empty folder. test/pack/test-guides.ts runs their commands. */
 export const FROM_EMPTY_FOLDER: readonly string[] = [
   "installation.md",
   "quick-start.md",

@@ -1,26 +1,12 @@
 /** The pages of docs/getting-started that begin in an empty folder. Runs as part of pack.test.ts, so that each package is built once. */
-import { isAbsolute, join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { type Block, blocksOf, commandsOf } from "../../docs/examples/session.ts";
 import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
-import { DEPTH } from "../helpers/depth.ts";
-import { runtime } from "../helpers/runtimes.ts";
-import { Cluster } from "../helpers/start-cluster.ts";
 import { PAGES, codeBlocks } from "../docs/pages.ts";
-import { AFTER_GUIDE } from "./after-guides.ts";
 import { followPage, readPage, step } from "./follow-page.ts";
-import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
-import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
+import { INSTALL_MS, packedClient, packedServer } from "./install.ts";
 import { save } from "./next-caching.ts";
-
-/** These install Wrangler or Next.js, which are hundreds of megabytes. */
-const LARGE = ["cloudflare-workers.md", "nextjs-vercel.md"];
-
-async function startMembers(): Promise<readonly string[]> {
-  const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
-  onTestFinished(() => cluster.stop());
-  return cluster.urls;
-}
+import { LARGE_GUIDES, PLATFORM_GUIDES, testGuides } from "./test-guides.ts";
 
 /** Runs the guide's tests without variables, and with those of the running app, whose store they must not touch. */
 function testsOfGuide(): Block[] {
@@ -35,17 +21,7 @@ function testsOfGuide(): Block[] {
 }
 
 describe("getting started", () => {
-  test.for(FROM_EMPTY_FOLDER)("%s works as written", { timeout: 4 * INSTALL_MS }, async (page, { skip }) => {
-    if (LARGE.includes(page) && DEPTH < 1) skip("runs only at full depth, because of its downloads");
-    const deno = ["deno.md", "gateway.md"].includes(page) ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
-    await followPage(page, {
-      tarballs: [packedServer().tarball, packedClient().tarball],
-      ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
-      ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
-      after: [...(AFTER_GUIDE[page] ?? []), ...INSTALL_ELSEWHERE],
-      programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
-    });
-  });
+  testGuides(FROM_EMPTY_FOLDER.filter((page) => !PLATFORM_GUIDES.includes(page)));
 
   test("the app of the README works as written, and passes the tests of the testing guide", { timeout: 4 * INSTALL_MS }, () =>
     followPage("../../README.md", {
@@ -58,15 +34,18 @@ describe("getting started", () => {
     expect(readPage(page)).not.toMatch(/every: "\d+m?s"/);
   });
 
-  test.each([...LARGE, "deno.md"])("%s copies the tarballs, and runs its app with two commands and 30 lines of TypeScript", (page) => {
-    const text = readPage(page);
-    expect(commandsOf(blocksOf(text)[0]!.code)).toEqual([
-      expect.stringMatching(/^mkdir vendor && cp /),
-      expect.stringMatching(/^npm install /),
-      expect.stringMatching(/^npx quorate dev -- /),
-    ]);
-    const lines = [...text.matchAll(/^```ts\n.*\n([^]*?)^```$/gm)].flatMap(([, code]) => code!.split("\n").filter(Boolean));
-    expect(lines.length).toBeGreaterThan(0);
-    expect(lines.length).toBeLessThanOrEqual(30);
-  });
+  test.each([...LARGE_GUIDES, "deno.md"])(
+    "%s copies the tarballs, and runs its app with two commands and 30 lines of TypeScript",
+    (page) => {
+      const text = readPage(page);
+      expect(commandsOf(blocksOf(text)[0]!.code)).toEqual([
+        expect.stringMatching(/^mkdir vendor && cp /),
+        expect.stringMatching(/^npm install /),
+        expect.stringMatching(/^npx quorate dev -- /),
+      ]);
+      const lines = [...text.matchAll(/^```ts\n.*\n([^]*?)^```$/gm)].flatMap(([, code]) => code!.split("\n").filter(Boolean));
+      expect(lines.length).toBeGreaterThan(0);
+      expect(lines.length).toBeLessThanOrEqual(30);
+    },
+  );
 });

@@ -11,7 +11,6 @@ import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../help
 import { type WorkerOptions, startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
-import { onlyInMatrix } from "../helpers/matrix.ts";
 
 const ADMIN_TOKEN = "secret";
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
@@ -108,7 +107,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     for (const name of names) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
   });
 
-  const withoutPages = [...onlyInMatrix(FIRST_RELEASE), "7599b8fe"];
+  const withoutPages = [FIRST_RELEASE, "7599b8fe"];
   test.each(withoutPages)("of %s is migrated to pages after the hold, also with a restart in the middle", async (commit) => {
     const released = { entry: join(unpackRelease(commit), "runtime-worker", "worker.ts") };
     const vars = { UPGRADE_HOLD: "0", ADMIN_TOKEN };

@@ -1,0 +1,37 @@
+/** Runs the commands of the pages of docs/getting-started that begin in an empty folder. */
+import { isAbsolute, join } from "node:path";
+import { onTestFinished, test } from "vitest";
+import { DEPTH } from "../helpers/depth.ts";
+import { runtime } from "../helpers/runtimes.ts";
+import { Cluster } from "../helpers/start-cluster.ts";
+import { AFTER_GUIDE } from "./after-guides.ts";
+import { followPage } from "./follow-page.ts";
+import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
+import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
+
+/** These install Wrangler or Next.js, which are hundreds of megabytes. */
+export const LARGE_GUIDES: readonly string[] = ["cloudflare-workers.md", "nextjs-vercel.md"];
+
+/** These repeat node.md on another platform, so the matrix suite runs them. */
+export const PLATFORM_GUIDES: readonly string[] = ["deno.md", "aws-lambda.md", ...LARGE_GUIDES];
+
+async function startMembers(): Promise<readonly string[]> {
+  const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
+  onTestFinished(() => cluster.stop());
+  return cluster.urls;
+}
+
+/** Defines a test for each page. */
+export function testGuides(pages: readonly string[]): void {
+  test.for(pages)("%s works as written", { timeout: 4 * INSTALL_MS }, async (page, { skip }) => {
+    if (LARGE_GUIDES.includes(page) && DEPTH < 1) skip("runs only at full depth, because of its downloads");
+    const deno = ["deno.md", "gateway.md"].includes(page) ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
+    await followPage(page, {
+      tarballs: [packedServer().tarball, packedClient().tarball],
+      ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
+      ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
+      after: [...(AFTER_GUIDE[page] ?? []), ...INSTALL_ELSEWHERE],
+      programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
+    });
+  });
+}
