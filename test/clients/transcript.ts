@@ -8,6 +8,9 @@ import { PATH } from "../helpers/etcdctl.ts";
 import { Program } from "./program.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
 
+/** A 64-bit ID, decimal (the group) or hexadecimal. A short decimal one is recognized as the value of a field. */
+const ID = /\b(?:(\d{17,20}|(?<=":|" : )\d{12,16})|[0-9a-f]{12,16})\b/g;
+
 export type Script = (shell: Transcript) => Promise<void>;
 
 export interface TranscriptOptions {
@@ -24,7 +27,7 @@ export class Transcript {
   readonly env: Readonly<Record<string, string>>;
   readonly #hide: ReadonlyMap<string, string>;
   readonly #lines: string[] = [];
-  readonly #ids = new Map<string, string>();
+  readonly #ids = new Map<bigint, string>();
 
   constructor(options: TranscriptOptions) {
     this.url = options.url;
@@ -77,15 +80,13 @@ export class Transcript {
         .replaceAll(/("?raft_?(?:term|index|applied_?index)"?\s*:\s*)\d+/gi, "$1N")
         // The release that a member reports.
         .replaceAll(/("?version"?\s*:\s*"|, )3\.\d+\.\d+\b/gi, "$13.x")
-        // 64-bit IDs, in hexadecimal or decimal.
-        .replaceAll(/\b(?:[0-9a-f]{12,16}|\d{17,20})\b/g, (id) => this.#named(id))
+        .replaceAll(ID, (id, decimal: string | undefined) => this.#named(BigInt(decimal ?? `0x${id}`)))
     );
   }
 
-  #named(id: string): string {
-    const key = /^\d{17,20}$/.test(id) ? BigInt(id).toString(16) : BigInt(`0x${id}`).toString(16);
-    const known = this.#ids.get(key) ?? `ID${this.#ids.size + 1}`;
-    this.#ids.set(key, known);
+  #named(id: bigint): string {
+    const known = this.#ids.get(id) ?? `ID${this.#ids.size + 1}`;
+    this.#ids.set(id, known);
     return known;
   }
 }
