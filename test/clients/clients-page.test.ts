@@ -11,7 +11,7 @@ test("docs/reference/etcd-clients.md is up to date with the tests (to update it:
 
 test("the page lists every client that is tested, and what was tested", () => {
   const named = CLIENTS.flatMap(({ files }) => files);
-  // The test of the page, tests of tools and frameworks, and tests that run programs in other languages.
+  // Tests of the page and of helpers, tests of tools and frameworks, and tests that run programs in other languages.
   const own = [
     "clients-page.test.ts",
     "frameworks.test.ts",
@@ -25,6 +25,7 @@ test("the page lists every client that is tested, and what was tested", () => {
     "python-guide.test.ts",
     "python.test.ts",
     "rust.test.ts",
+    "transcript.test.ts",
     "valkeyrie.test.ts",
   ];
   const there = readdirSync(import.meta.dirname).filter((file) => /\.test\.ts$|\.py$/.test(file));
