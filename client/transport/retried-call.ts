@@ -61,6 +61,7 @@ export class RetriedCall<T> {
   #unknown: QuorateError | undefined;
   #mayHaveArrived = false;
   #renewedMs: number | undefined;
+  #timedOutMs = -Infinity;
 
   /** @param stalledMs see `limitsOf` */
   constructor(sender: Sender, call: Call<T>, signal: AbortSignal | undefined, stalledMs = 0) {
@@ -175,8 +176,9 @@ export class RetriedCall<T> {
       if (!this.#unknown || this.#mayRepeat) this.#unknown = error;
       this.#call.onUnknown?.();
     }
+    if (isReason(error, "timeout")) this.#timedOutMs = nowMs;
     const limits = this.#limits;
-    const failure = { error, nowMs, hasAnswered: known.hasAnswered, isBalanced: isBalanced(known) };
+    const failure = { error, nowMs, hasAnswered: known.hasAnswered, isBalanced: isBalanced(known), timedOutMs: this.#timedOutMs };
     if (countsAsAttempt(failure, limits)) this.#attemptsUsed++;
     const isWithinLimits = shouldRetry(failure, limits, this.#attemptsUsed);
     const isSafe = !this.#unknown || this.#mayRepeat !== false;

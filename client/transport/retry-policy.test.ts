@@ -8,7 +8,14 @@ import { TOKEN_SOURCE } from "./token-source.ts";
 const url = "http://store.test";
 const newStore = (urls = [url]): KnownStore => knownStore({ ...platform }, urls);
 const LIMITS = limitsOf({}, undefined, newStore(), 0);
-const REFUSED: Failure = { error: errUnreachable(url, "ECONNREFUSED"), nowMs: 1_000, hasAnswered: true, isBalanced: false };
+const REFUSED: Failure = {
+  error: errUnreachable(url, "ECONNREFUSED"),
+  nowMs: 1_000,
+  hasAnswered: true,
+  isBalanced: false,
+  timedOutMs: -Infinity,
+};
+const CUT_OFF = { error: errNoLeader(), isBalanced: true };
 const errorOf = (reason: string, details = {}) => ({ error: new QuorateError("unavailable", reason, reason, details) });
 const NOT_FOUND = errorOf("unreachable", { url, httpStatus: 404 });
 
@@ -37,7 +44,10 @@ test.each<[string, Partial<Failure>, Partial<CallLimits>, used: number, retries:
   ["without attempts", {}, {}, 6, false],
   ["at the timeout", { nowMs: 10_000 }, {}, 0, false],
   ["at the timeout behind a load balancer", { nowMs: 10_000, isBalanced: true }, {}, 0, true],
-  ["the same without a leader", { nowMs: 10_000, isBalanced: true, error: errNoLeader() }, {}, 0, false],
+  ["the same without a leader", { ...CUT_OFF, nowMs: 10_000 }, {}, 0, false],
+  ["the same after one silent attempt", { ...CUT_OFF, nowMs: 10_000, timedOutMs: 5_000 }, {}, 0, false],
+  ["the same after two silent attempts", { ...CUT_OFF, nowMs: 14_999, timedOutMs: 10_050 }, {}, 0, true],
+  ["after the third timeout behind a load balancer", { ...CUT_OFF, nowMs: 15_000, timedOutMs: 14_000 }, {}, 0, false],
   ["at the timeout with a chosen number of attempts", { nowMs: 10_000 }, { isExact: true }, 5, true],
   ["with attempts from an unset variable", {}, { attempts: NaN }, 0, false],
   ["at an overloaded Durable Object", errorOf("unavailable", { overloaded: true }), {}, 0, false],

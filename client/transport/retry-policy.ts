@@ -50,6 +50,8 @@ export interface Failure {
   readonly hasAnswered: boolean;
   /** Whether one address stands for several members. */
   readonly isBalanced: boolean;
+  /** When this attempt, or else the latest earlier one, has timed out; -Infinity if none has. */
+  readonly timedOutMs: number;
 }
 
 /** Whether the Durable Object of a hosted store has too much work. A retry would add to it. */
@@ -119,14 +121,22 @@ export function endsWait(failure: Failure, limits: CallLimits): boolean {
   return limits.isExact || isShed || isWrongAddress(failure);
 }
 
+/** When a call stops sending. A load balancer can pick a cut-off member repeatedly, so the call gets up to one more timeout there. */
+function deadlineMs({ error, isBalanced, timedOutMs }: Failure, { untilMs, attemptMs }: CallLimits): number {
+  if (!isBalanced) return untilMs;
+  const latestMs = untilMs + attemptMs;
+  if (!isReason(error, "noLeader")) return latestMs;
+  // Refusals are quick, so one timeout after the last silent attempt is enough to reach every member.
+  return Math.min(latestMs, Math.max(untilMs, timedOutMs + attemptMs));
+}
+
 /** Whether the limits allow another attempt. @param attemptsUsed including this failure, if it counts */
-export function shouldRetry({ error, nowMs, isBalanced }: Failure, limits: CallLimits, attemptsUsed: number): boolean {
+export function shouldRetry(failure: Failure, limits: CallLimits, attemptsUsed: number): boolean {
+  const { error, nowMs, isBalanced } = failure;
   if (isOverloaded(error)) return false;
   const isSilent = isReason(error, "timeout") && nowMs >= limits.waitUntilMs + limits.attemptMs - 1; // timers can be a millisecond early
   if (limits.isCleanUp && isSilent && !isBalanced) return false;
-  // A load balancer can pick the same member again before that one knows that it is cut off.
-  const extraMs = isBalanced && !isReason(error, "noLeader") ? limits.attemptMs : 0;
-  const isInTime = limits.isExact || nowMs < limits.untilMs + extraMs;
+  const isInTime = limits.isExact || nowMs < deadlineMs(failure, limits);
   return isInTime && attemptsUsed < limits.attempts;
 }
 

@@ -8,8 +8,8 @@ import { threeMembers, urlOf } from "./three-members.ts";
 const FAULT_MS = 120_000;
 
 /** Starts a cluster, and a client whose requests go to the members in `route`, and then to the leader. */
-async function balanced(change: (response: Response) => void = () => {}, isBatching = false) {
-  const lab = await threeMembers({ isBatching });
+async function balanced(change: (response: Response) => void = () => {}, options: Parameters<typeof threeMembers>[0] = {}) {
+  const lab = await threeMembers(options);
   const route: Id[] = [];
   const balancer: Fetch = async (url, init) => {
     const response = await lab.fetch(url.replace(urlOf("1"), urlOf(route.shift() ?? lab.leader)), init);
@@ -52,8 +52,39 @@ test("a call outlasts more refusals of a cut-off member than it has attempts", a
   }
 });
 
+describe("a member that is cut off during a write", () => {
+  /** Starts an addition whose first requests go to a follower, which loses its peers before it has the leader's response. */
+  async function addWhileCutOff(electionTicks: number, requests: number) {
+    const { q, time, route, cluster, follower } = await balanced(undefined, { electionTicks });
+    await time.run(q.kv.get("a"));
+    cluster.delayMs = () => 10;
+    cluster.closeAfterMs = FAULT_MS;
+    time.after(15, () => cluster.isolate(follower, FAULT_MS));
+    route.push(...Array.from({ length: requests }, () => follower));
+    const startedMs = time.now;
+    const outcome = await time.run(outcomeOf(q.counter("a").add(1)));
+    const durationMs = time.now - startedMs;
+    route.length = 0;
+    return { outcome, durationMs, total: await time.run(q.counter("a").get()) };
+  }
+
+  // With a long election timeout, the member holds requests for most of the call's time before it refuses them.
+  test.each([10, 20, 30, 40])("can get five attempts in a row, with an election timeout of %i ticks", async (electionTicks) => {
+    expect(await addWhileCutOff(electionTicks, 5)).toMatchObject({ outcome: { kind: "done", value: 1n }, total: 1n });
+  });
+
+  test.each([
+    { electionTicks: 10, seconds: 10 },
+    { electionTicks: 40, seconds: 15 },
+  ])("fails it after $seconds s if it gets every attempt, with $electionTicks ticks", async ({ electionTicks, seconds }) => {
+    const { outcome, durationMs, total } = await addWhileCutOff(electionTicks, 100);
+    expect({ kind: outcome.kind, total }).toEqual({ kind: "unknown", total: 1n });
+    expect(durationMs).toBeLessThan((seconds + 1.5) * 1_000); // the last attempt follows a pause
+  });
+});
+
 test("the calls of a batch that reaches a cut-off member are repeated, and take effect once", async () => {
-  const { q, time, route, networks, follower, cutOff } = await balanced(undefined, true);
+  const { q, time, route, networks, follower, cutOff } = await balanced(undefined, { isBatching: true });
   await time.run(q.kv.get("a"));
   await cutOff(follower);
   route.push(follower, follower);

@@ -19,6 +19,8 @@ export const urlOf = (id: Id): string => `http://m${id}.test`;
 
 interface Options extends DeploymentOptions {
   readonly quotaBytes?: number;
+  /** See `LabCluster`. */
+  readonly electionTicks?: number;
   /** Whether concurrent calls share requests to `/v1/calls`, as those of a Node process do. */
   readonly isBatching?: boolean;
 }

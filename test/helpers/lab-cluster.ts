@@ -42,6 +42,8 @@ interface Up {
 interface LabOptions {
   readonly quotaBytes?: number;
   readonly leasesMax?: number | undefined;
+  /** The election timeout, in ticks of 100 ms. */
+  readonly electionTicks?: number | undefined;
   /** The store of `keyspace`, `keys`, `leases`, `revision` and `compact`. Default: the default store. */
   readonly namespace?: string | undefined;
 }
@@ -67,10 +69,12 @@ export class LabCluster {
   readonly #seen = new Map<number, string>();
   readonly #quotaBytes: number;
   readonly #leasesMax: number | undefined;
+  readonly #electionTicks: number | undefined;
   readonly #namespace: string | undefined;
   #closed = false;
 
-  private constructor(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30, leasesMax, namespace }: LabOptions) {
+  private constructor(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30, leasesMax, electionTicks, namespace }: LabOptions) {
+    this.#electionTicks = electionTicks;
     this.#leasesMax = leasesMax;
     this.#namespace = namespace;
     this.#quotaBytes = quotaBytes;
@@ -109,6 +113,7 @@ export class LabCluster {
         joinIndex: 0,
         bootstrapPeers: [],
       }),
+      ...(this.#electionTicks !== undefined && { limits: { electionTicks: this.#electionTicks } }),
       seed: this.#rng.int(1, 1_000_000),
       onNotice: () => {},
     });
