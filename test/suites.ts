@@ -34,18 +34,23 @@ const REPETITIONS = [
   "test/cluster/every-bit.test.ts",
   // conformance/{one-member,cluster-and-grpc}
   "test/conformance/leader.test.ts",
-  // pack/pack, with the guide for Node and the gateway on Deno, and the tests in test/worker
-  "test/pack/{gateway-on-workers,platform-guides}.test.ts",
+  // pack/pack, with the guides for Node and the gateway, runtimes/gateway, and the tests in test/worker
+  "test/pack/{gateway-in-production,platform-guides}.test.ts",
   // examples/examples, which runs the same app in workerd
   "test/examples/shop.test.ts",
   // durable-object-storage/sql-state-storage, which runs the contracts on Node's SQLite, and runtimes/conformance on workerd
   "test/worker/contract.test.ts",
   // deploy/{helm,recovery} and cluster/members
   "test/deploy/helm-cluster.test.ts",
+  // console/console, which uses some pages with the keyboard, and console/partition
+  "test/console/{keyboard,without-quorum}.test.ts",
+  // worker/restarts, and the recipes on a cluster in cluster/{recipes,each-request}
+  "test/worker/recipes.test.ts",
 ];
 
 /** Integration tests that the matrix suite runs too, with more cases: see helpers/matrix.ts. */
 export const HAS_MATRIX_CASES: readonly string[] = [
+  "test/deploy/recovery.test.ts",
   ...["conformance", "members", "node-versions"].map((name) => `test/runtimes/${name}.test.ts`),
   ...["jobs", "locked-update", "rolling", "surface"].map((name) => `test/upgrade/${name}.test.ts`),
 ];
@@ -151,7 +156,7 @@ const HEAVY = [
   "test/browser/*.test.ts",
   "test/console/{console,jobs,keyboard,namespaces,one-connection,partition,push,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
-  "test/pack/{pack,prepare,git-install,gateway-on-workers,platform-guides}.test.ts",
+  "test/pack/{pack,prepare,git-install,gateway-in-production,platform-guides}.test.ts",
   "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
   "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];

@@ -7,6 +7,7 @@ import { request } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { expect, test } from "vitest";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { skipped } from "./chart.ts";
 import { DEPLOY, type Installation, type Member, type Operator, newOperator } from "./installation.ts";
@@ -23,14 +24,18 @@ interface Deployment {
   readonly programs?: readonly string[];
 }
 
+/** One deployment each with containers, systemd and pods. */
 const DEPLOYMENTS: readonly Deployment[] = [
-  { file: "Dockerfile", size: 1, install: installImage },
   { file: "compose.yaml", size: 1, install: installCompose },
+  { file: "quorate.service", size: 3, install: installUnit },
+  { file: "helm", size: 3, install: installChart, programs: ["helm", "age", "age-keygen"] },
+];
+
+const SIMILAR_DEPLOYMENTS: readonly Deployment[] = [
+  { file: "Dockerfile", size: 1, install: installImage },
   { file: "compose.cluster.yaml", size: 3, install: installCompose },
   { file: "fly.toml", size: 1, install: installFly },
-  { file: "quorate.service", size: 3, install: installUnit },
   { file: "kubernetes.yaml", size: 3, install: installManifest },
-  { file: "helm", size: 3, install: installChart, programs: ["helm", "age", "age-keygen"] },
 ];
 
 /** The parts of etcd's responses that the test reads. */
@@ -99,7 +104,7 @@ async function saveBackup({ clientPort }: Member, { directory, files }: Operator
   await outputOf(runAs(ROOT, ["quorate", "snapshot", "save", join(directory, "backup.snap"), ...address], login));
 }
 
-for (const { file, size, install, programs = [] } of DEPLOYMENTS) {
+for (const { file, size, install, programs = [] } of [...DEPLOYMENTS, ...onlyInMatrix(...SIMILAR_DEPLOYMENTS)]) {
   const missing = process.platform === "linux" ? skipped("openssl", ...programs) : " (skipped: the commands are for Linux)";
 
   test.skipIf(missing)(`${file} is secured, backed up, lost and restored as one cluster${missing}`, async () => {
@@ -135,5 +140,5 @@ test.each([
 
 test("the table has every shipped deployment", () => {
   const files = readdirSync(DEPLOY).filter((name) => !/^\.|^observability$|\.dockerignore$/.test(name));
-  expect(DEPLOYMENTS.map(({ file }) => file).toSorted()).toEqual(files.toSorted());
+  expect([...DEPLOYMENTS, ...SIMILAR_DEPLOYMENTS].map(({ file }) => file).toSorted()).toEqual(files.toSorted());
 });

@@ -24,7 +24,10 @@ export interface Setup {
   readonly show?: (text: string) => void;
 }
 
-/** These need a whole clone: install.ts, prepare.test.ts and test/cluster/dev.test.ts cover them. gateway.ts runs those with hosts in `.example`. */
+/**
+ * These need a whole clone: install.ts, prepare.test.ts and test/cluster/dev.test.ts cover them. gateway-production.ts runs those with
+ * hosts in `.example`.
+ */
 const NOT_TYPED = /^(npm ci|npm run dev|npm install "git\+)|https:\/\/\S+\.example\b/m;
 
 const PORT = /(?<=127\.0\.0\.1:|localhost:|--port )\d+/g;

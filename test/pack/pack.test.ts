@@ -18,7 +18,6 @@ import "./behind-nginx.ts";
 import "./both-packages.ts";
 import "./client-package.ts";
 import "./doc-samples.ts";
-import "./gateway.ts";
 import "./getting-started.ts";
 
 let packed: Packed;
