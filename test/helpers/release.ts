@@ -12,10 +12,19 @@ import { tempDir } from "./temp-dir.ts";
 export const FIRST_RELEASE = "c2d043e";
 
 /** The release that users upgrade from. */
-export const NEWEST_RELEASE = "4f778c2a";
+export const NEWEST_RELEASE = "05ebb5c5";
 
 /** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
-export const RELEASES: readonly string[] = [FIRST_RELEASE, "7599b8fe", "d17b5ef9", "f4a63fd9", "16e4028e", "e37e182e", NEWEST_RELEASE];
+export const RELEASES: readonly string[] = [
+  FIRST_RELEASE,
+  "7599b8fe",
+  "d17b5ef9",
+  "f4a63fd9",
+  "16e4028e",
+  "e37e182e",
+  "4f778c2a",
+  NEWEST_RELEASE,
+];
 
 /** The releases before the newest. */
 export const OLDER_RELEASES: readonly string[] = RELEASES.slice(0, -1);
