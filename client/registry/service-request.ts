@@ -33,7 +33,7 @@ export async function prepareRequest(
   const isUrl = typeof input === "string" || input instanceof URL;
   // Copying a request is expensive, and only needed to apply options or to take its body.
   const isUsableAsIs = !isUrl && forbidsBody(input.method) && Object.keys(given).length === 0;
-  const request = isUsableAsIs ? input : new Request(isUrl ? new URL(input, NO_ORIGIN).href : input, given);
+  const request = isUsableAsIs ? input : newRequest(input, given);
   const { method } = request;
   const isSafe = isSafeMethod(method);
   const headers = new Headers(request.headers);
@@ -55,6 +55,19 @@ export async function prepareRequest(
   const redirect = returnsRedirects && request.redirect !== "error" ? "manual" : request.redirect;
   const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
   return { url, init, signal, isSafe, upload: body === undefined ? upload : undefined };
+}
+
+function newRequest(input: string | URL | Request, given: RequestInit): Request {
+  if (typeof input === "string" || input instanceof URL) return new Request(new URL(input, NO_ORIGIN).href, given);
+  try {
+    return new Request(input, given);
+  } catch {
+    // Next.js passes its request in a `Proxy`, which lacks the private fields that Node reads. Invalid arguments fail here again.
+    const { url, method, headers, redirect } = input;
+    const replacesBody = given.body !== undefined && given.body !== null;
+    const members = { method, headers, redirect, body: replacesBody ? null : input.body, duplex: "half" };
+    return new Request(new Request(url, members), given);
+  }
 }
 
 const forbidsBody = (method: string): boolean => method === "GET" || method === "HEAD";

@@ -171,3 +171,28 @@ test("the test store follows redirects, and leaves other addresses to the global
   await store.run(client.q.services.announce("other", "a", { url: "http://other.test" }));
   expect(await textOf(client.q.services.fetch("other")("/"))).toBe("real");
 });
+
+describe("a request in a proxy, as a route handler of Next.js gets it", () => {
+  const proxied = (request: Request): Request => new Proxy(request, { get: (target, name) => Reflect.get(target, name) as unknown });
+  const order = (): Request => new Request("https://shop.test/orders?a=1", { method: "POST", headers: { cookie: "c" }, body: "tea" });
+  const send = (request: Request, init?: RequestInit): Promise<string> =>
+    textOf(client.q.services.fetch("api", { gateway: true, zone: "eu" })(proxied(request), init));
+  beforeEach(() => {
+    store.serve(NEAR, async (got) => new Response(`${got.method} ${got.url} ${got.headers.get("cookie")} ${await got.text()}`));
+  });
+
+  test("is forwarded with its body", async () => {
+    expect(await send(order())).toBe(`POST ${NEAR}/base/orders?key=1&a=1 c tea`);
+  });
+
+  test("is forwarded with other headers", async () => {
+    expect(await send(new Request("https://shop.test/"), { headers: { cookie: "d" } })).toBe(`GET ${NEAR}/base/?key=1 d `);
+  });
+
+  test("needs another body once its own has been read", async () => {
+    const request = order();
+    await request.text();
+    await expect(send(request)).rejects.toThrow(TypeError);
+    expect(await send(request, { body: "coffee" })).toMatch(/^POST .* c coffee$/);
+  });
+});
