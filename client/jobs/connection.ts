@@ -1,7 +1,7 @@
 /** The client and the signing secret of a set of jobs. Both are resolved on use, because builds import the jobs without any variables. */
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
-import { errBadField } from "../../core/errors.ts";
+import { errBadField, isReason } from "../../core/errors.ts";
 import { FullClient } from "../full-client.ts";
 import { hasOwnStore } from "../env.ts";
 import { platformHmac } from "../push/hmac.ts";
@@ -77,10 +77,20 @@ export class JobsConnection {
   /** Returns a client that only the calls of this moment share, so that they can be batched. */
   #briefClient(env: object | undefined): FullClient {
     if (this.#brief === undefined || this.#brief.env !== env) {
-      this.#brief = { env, client: this.#connect(env) };
+      this.#brief = { env, client: this.#connectOrAdvise(env) };
       queueMicrotask(() => (this.#brief = undefined));
     }
     return this.#brief.client;
+  }
+
+  /** Without `env`, a Worker's own store is unknown until the isolate has served the route of the jobs. */
+  #connectOrAdvise(env: object | undefined): FullClient {
+    try {
+      return this.#connect(env);
+    } catch (error) {
+      if (env !== undefined || !isReason(error, "badField") || error.details["field"] !== "QUORATE_URL") throw error;
+      throw errBadField("QUORATE_URL", `${error.message}. In a Worker with its own store, call jobs.configure({ env }) first`);
+    }
   }
 
   /**

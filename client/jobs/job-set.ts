@@ -1,8 +1,9 @@
 /** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
 import { errBadField } from "../../core/errors.ts";
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { BATCH_MAX } from "../../core/recipes/queues/queue.ts";
 import type { FullClient } from "../full-client.ts";
-import type { PutMessageOptions, Queue } from "../queues/queue.ts";
+import { type PutMessageOptions, Queue } from "../queues/queue.ts";
 import type { TxnQueue } from "../keys/txn.ts";
 import { warnOnce } from "../warnings.ts";
 import { type JobsConfig, JobsConnection } from "./connection.ts";
@@ -73,9 +74,9 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
     if (Object.hasOwn(set, key)) throw errBadField("name", `a job cannot be called ${key}, because jobs.${key} is a function`);
     const queue = prefix + key;
     const checkTarget = createTargetCheck(queue);
-    const withQueue = async <T>(use: (messages: Queue<unknown, never>) => Promise<T>): Promise<T> => {
-      const q = connection.client();
-      const [result] = await Promise.all([use(q.queue(queue, codec)), checkTarget(q)]);
+    const withQueue = async <T>(use: (messages: Queue<unknown, never>) => Promise<T>, given?: RecipeContext): Promise<T> => {
+      const context = given ?? connection.client();
+      const [result] = await Promise.all([use(new Queue(context, queue, codec)), checkTarget(context)]);
       return result;
     };
     const job: Job<never> = {
@@ -85,7 +86,8 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
         checkInputs(inputs);
         return inputs.length === 0 ? [] : withQueue((messages) => messages.putAll(inputs, checkOptions(options)));
       },
-      enqueueOperation: (input, options) => withQueue((messages) => messages.enqueueOperation(input, checkOptions(options))),
+      enqueueOperation: (input, options, context) =>
+        withQueue((messages) => messages.enqueueOperation(input, checkOptions(options)), context),
     };
     return [key, job];
   });

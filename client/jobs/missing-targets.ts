@@ -1,23 +1,31 @@
-/** Finds jobs whose messages wait because their queue has no target, as after a rollback without a sync. */
+/** Finds jobs whose messages wait because their queue has no target, as after a rollback without a sync, or in another namespace. */
+import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { within } from "../../core/recipes/scope.ts";
+import { CacheTable, cacheKey } from "../cached/cache-table.ts";
 import type { FullClient } from "../full-client.ts";
 import { listQueues } from "../queues/queue-messages.ts";
 import { getTarget } from "../push/target.ts";
+import type { HttpStore } from "../transport/http-store.ts";
 import { warnOnce } from "../warnings.ts";
 
 const CHECK_INTERVAL_MS = 60_000;
 const CHECK_TIMEOUT_MS = 1_000;
 
-/** Returns a function that warns if the queue has no target. It asks the store at most once a minute, and never fails. */
-export function createTargetCheck(queue: string): (q: FullClient) => Promise<void> {
-  let checkedMs = -Infinity;
-  return async (q) => {
-    const nowMs = q.host.monotonicMs();
-    // The clock can go back if `configure` replaces the client.
-    if (Math.abs(nowMs - checkedMs) < CHECK_INTERVAL_MS) return;
-    checkedMs = nowMs;
-    const target = await within(q.host, [], CHECK_TIMEOUT_MS, (signal) => getTarget(q, queue, { signal })).catch(() => undefined);
-    if (target === null) warnOnce(`${queue} has no target, so its messages wait. Run jobs.sync from a release that defines this job.`);
+/** Returns a function that warns if the queue has no target. It asks each store at most once a minute, and never fails. */
+export function createTargetCheck(queue: string): (context: RecipeContext) => Promise<void> {
+  const lastChecks = new CacheTable<{ atMs: number }>();
+  return async (context) => {
+    const { store, host } = context;
+    // Not by the client, because a Worker creates one for each request.
+    const lastCheck = lastChecks.get(cacheKey((store as Partial<HttpStore>).origin ?? [host]), () => ({ atMs: -Infinity }));
+    const nowMs = host.monotonicMs();
+    if (nowMs - lastCheck.atMs < CHECK_INTERVAL_MS) return;
+    lastCheck.atMs = nowMs;
+    const target = await within(host, [], CHECK_TIMEOUT_MS, (signal) => getTarget(context, queue, { signal })).catch(() => undefined);
+    if (target !== null) return;
+    warnOnce(
+      `${queue} has no target in the store and namespace where it was enqueued, so its messages wait. Run jobs.sync for that namespace, from a release that defines this job.`,
+    );
   };
 }
 

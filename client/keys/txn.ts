@@ -61,8 +61,11 @@ export interface TxnMessageOptions {
 
 /** A queue, as a transaction sees it. */
 export interface TxnQueue<In> {
-  /** Returns the operation that adds a message. Only Quorate's own API has it. Call `txn.enqueue` instead. */
-  enqueueOperation(value: In, options?: TxnMessageOptions): Promise<Operation>;
+  /**
+   * Returns the operation that adds a message. Only Quorate's own API has it. Call `txn.enqueue` instead.
+   * @param context of the transaction, whose store gets the message
+   */
+  enqueueOperation(value: In, options?: TxnMessageOptions, context?: RecipeContext): Promise<Operation>;
 }
 
 /** Creates an operation when the transaction is sent, because it needs a codec, which may be asynchronous, or a lease. */
@@ -206,9 +209,12 @@ export class Txn extends TxnBranch {
     this.#host = host;
   }
 
-  /** Adds a message to a queue. `commit` fails with `queueFull`, and writes nothing, if the queue has no room. Not available with etcd. */
+  /**
+   * Adds a message to a queue, or a run of a job, in the store and namespace of this transaction. `commit` fails with `queueFull`, and
+   * writes nothing, if the queue has no room. Not available with etcd.
+   */
   enqueue<In>(queue: TxnQueue<In>, value: NoInfer<In>, options?: TxnMessageOptions): this {
-    this.operations.push(placeholder(() => queue.enqueueOperation(value, options)));
+    this.operations.push(placeholder((context) => queue.enqueueOperation(value, options, context)));
     return this;
   }
 

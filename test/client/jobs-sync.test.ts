@@ -1,6 +1,7 @@
 /** Two releases of an application that sync their jobs, against the test store with authentication on. */
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { type FullClient, defineJobs, job, listTargets } from "../../client/all.ts";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { type FullClient, defineJobs, fromEnv, job, listTargets } from "../../client/all.ts";
+import { createJobSet } from "../../client/jobs/job-set.ts";
 import { errPermissionDenied } from "../../core/errors.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
@@ -109,4 +110,26 @@ test("enqueue succeeds without a warning about the job if its target cannot be r
   await store.run(defineJobs({ unknown: plain }, { client }).unknown.enqueue());
   expect(store.time.now - startMs).toBeLessThanOrEqual(1_000);
   expect(warn).not.toHaveBeenCalledWith(expect.stringContaining("unknown"));
+});
+
+test("a job in a transaction needs no client of its own, and is checked in the store of the transaction", async () => {
+  using warn = vi.spyOn(console, "warn").mockReturnValue();
+  await using other = await startTestStore();
+  const { moved } = defineJobs({ moved: plain }, { env: {} });
+  await store.run(sync({ moved: plain }));
+  await store.run(store.client().q.txn().enqueue(moved, undefined).commit());
+  expect(warn).not.toHaveBeenCalled();
+
+  const { q: elsewhere } = other.client();
+  const enqueue = () => elsewhere.withLock("a", {}, (hold) => hold.txn().enqueue(moved, undefined).commit());
+  await other.run(enqueue());
+  expect(warn.mock.calls.join()).toMatch(/jobs\.moved has no target in the store and namespace/);
+  expect(await other.run(elsewhere.queue("jobs.moved").state())).toMatchObject({ visible: 1 });
+});
+
+test("in a Worker, a job that has no client says how to give it one", async () => {
+  vi.stubGlobal("navigator", { userAgent: "Cloudflare-Workers" });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const jobs = createJobSet({ a: plain }, {}, () => fromEnv({}));
+  await expect(jobs.a.enqueue()).rejects.toMatchObject({ reason: "badField", message: expect.stringContaining("jobs.configure({ env })") });
 });
