@@ -11,7 +11,7 @@ import { foreignError } from "./foreign-error.ts";
 import { healthChecks } from "./health-checks.ts";
 import { type KnownStore, learn } from "./known-stores.ts";
 import { neverSent } from "./never-sent.ts";
-import type { CallResponse, ProcessBatches } from "./process-batches.ts";
+import type { CallResponse, ProcessBatches, StoreResponse } from "./process-batches.ts";
 import { resumedCall } from "./resumed-call.ts";
 import { sendOnce } from "./send-once.ts";
 import type { StoreClock } from "./store-clock.ts";
@@ -28,6 +28,9 @@ export type { RetryOptions } from "./retry-policy.ts";
 /** The part of `fetch` that the client uses. */
 export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
 
+/** Like `Fetch`, with only the parts of a response that the client reads. */
+export type StoreFetch = (url: string, init: RequestInit) => Promise<StoreResponse>;
+
 export type { Token } from "./token-source.ts";
 
 /** Opens a WebSocket and returns its messages as lines. */
@@ -36,7 +39,7 @@ export type OpenSocket = (url: string, signal: AbortSignal) => ReadableStream<Ui
 export interface HttpStoreOptions {
   readonly wire: HttpWire;
   readonly known: KnownStore;
-  readonly fetch: Fetch;
+  readonly fetch: StoreFetch;
   /** Whether `fetch` is not the runtime's. Such functions read the body as text or bytes. */
   readonly hasCustomFetch: boolean;
   readonly host: Host;
@@ -102,7 +105,7 @@ export function httpStore({
   const tokens = tokenSource(host, token, attemptMs);
   known.isHosted ||= hibernates === true;
 
-  const fetchAlone: Transmit<Response> = async ({ url }, secret, { method, path, headers, body }, signal) => {
+  const fetchAlone: Transmit<StoreResponse> = async ({ url }, secret, { method, path, headers, body }, signal) => {
     const all = {
       ...(typeof body === "string" && { "content-type": "application/json" }),
       ...(secret && { authorization: wire.authorization(secret) }),

@@ -28,6 +28,9 @@ export interface CallResponse extends Pick<Response, "ok" | "status" | "text"> {
   readonly headers: Pick<Headers, "get" | "has">;
 }
 
+/** The parts of a `Response` that the client reads. */
+export interface StoreResponse extends CallResponse, Pick<Response, "body"> {}
+
 /** One attempt of a call. */
 export interface Attempt {
   /** Of the endpoint. */
@@ -36,7 +39,7 @@ export interface Attempt {
   readonly request: HttpRequest;
   readonly signal: AbortSignal;
   /** Sends any request to this endpoint with this token. */
-  readonly fetch: (request: HttpRequest, signal: AbortSignal) => Promise<Response>;
+  readonly fetch: (request: HttpRequest, signal: AbortSignal) => Promise<StoreResponse>;
 }
 
 interface Gathered extends Attempt {
@@ -105,7 +108,7 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
     const unanswered = new Map(batch.entries());
     for (const [index, { signal }] of unanswered)
       whenAborted(signal, () => unanswered.delete(index) && unanswered.size === 0 && connection.abort());
-    let response: Response;
+    let response: StoreResponse;
     try {
       const body = `{"calls":[${batch.map(({ message }) => message).join()}]}`;
       response = await fetch({ method: "POST", path: "/v1/calls", body }, connection.signal);

@@ -16,7 +16,8 @@ export interface SendLimits {
   readonly needsLength?: boolean;
 }
 
-type Send = (init: RequestInit) => Response | Promise<Response>;
+type Reply = Pick<Response, "status" | "body">;
+type Send<R> = (init: RequestInit) => R | Promise<R>;
 type BufferedBody = string | ArrayBuffer | Uint8Array<ArrayBuffer>;
 
 interface DenoApi {
@@ -28,14 +29,14 @@ interface DenoApi {
 export const isSafeMethod = (method: string): boolean => ["GET", "HEAD", "OPTIONS"].includes(method);
 
 /** Calls `send` so that the runtime does not repeat a write. Where that is impossible, `neverSent` is false for the error. */
-export function sendOnce(send: Send, init: RequestInit, limits: SendLimits): Response | Promise<Response> {
+export function sendOnce<R extends Reply>(send: Send<R>, init: RequestInit, limits: SendLimits): R | Promise<R> {
   const { Deno, Bun } = globalThis as { readonly Deno?: DenoApi; readonly Bun?: { readonly version: string } };
   if (isSafeMethod(init.method ?? "GET")) return send(init);
   if (Bun) return sendOnBun(Bun.version, send, init, limits);
   return Deno ? sendOnDeno(Deno, send, init, limits) : send(init);
 }
 
-async function sendOnDeno(deno: DenoApi, send: Send, init: RequestInit, limits: SendLimits): Promise<Response> {
+async function sendOnDeno<R>(deno: DenoApi, send: Send<R>, init: RequestInit, limits: SendLimits): Promise<R> {
   // Deno would take the buffer out of a stream that it has created from one.
   if (init.body instanceof ReadableStream) return send({ ...init, body: init.body.pipeThrough(new TransformStream()) });
   // Deno streams a blob, and states its length unless it is empty.
@@ -55,7 +56,7 @@ async function sendOnDeno(deno: DenoApi, send: Send, init: RequestInit, limits: 
   }
 }
 
-async function sendOnBun(version: string, send: Send, init: RequestInit, { isCustom }: SendLimits): Promise<Response> {
+async function sendOnBun<R extends Reply>(version: string, send: Send<R>, init: RequestInit, { isCustom }: SendLimits): Promise<R> {
   const onNewConnection = { ...init, keepalive: false };
   // Bun 1.3 repeats every method, and drops the length of a stream.
   if (!isAtLeast(version, [1, 4, 5])) return send(onNewConnection);

@@ -1,0 +1,73 @@
+/**
+ * The default `fetch` of a client. Where it can, it uses `node:http`, and does the little else of `fetch` that calls to the store need.
+ * It avoids `Response` and `Headers`, whose first use makes Node load all of `fetch`.
+ */
+import type { StoreFetch } from "../http-store.ts";
+import type { StoreResponse } from "../process-batches.ts";
+import { type Received, exchange } from "./exchange.ts";
+import { builtIn } from "./modules.ts";
+import { mayBypassFetch } from "./untouched-fetch.ts";
+
+/** What `fetch` would add for `cache: "no-store"`. Caches, firewalls and compressing proxies in front of the store depend on them. */
+const DEFAULT_HEADERS = {
+  accept: "*/*",
+  "accept-encoding": "gzip",
+  "cache-control": "no-cache",
+  pragma: "no-cache",
+  "user-agent": "node",
+};
+const REDIRECTS = [301, 302, 303, 307, 308];
+
+const decoder = /* @__PURE__ */ new TextDecoder();
+
+/** Takes headers as a plain object, and a body as text or bytes. */
+export const storeFetch: StoreFetch = (url, init) => (mayBypassFetch() ? nodeFetch(new URL(url), init) : fetch(url, init));
+
+async function nodeFetch(url: URL, init: RequestInit): Promise<StoreResponse> {
+  const { method = "GET", signal } = init;
+  const headers: Record<string, string> = { ...DEFAULT_HEADERS };
+  // A token from a file often ends with a line break.
+  for (const [name, value] of Object.entries(init.headers ?? {})) headers[name.toLowerCase()] = String(value).trim();
+  const body = typeof init.body === "string" ? builtIn("buffer").Buffer.from(init.body) : (init.body as Uint8Array | undefined);
+  const received = await exchange(url, { method, headers, body, signal });
+  const { statusCode, headers: fields } = received.message;
+  if (!REDIRECTS.includes(statusCode) || fields["location"] === undefined) return new NodeResponse(received);
+  await received.body.stream().cancel();
+  return follow(url, new URL(fields["location"], url), statusCode, { ...init, headers });
+}
+
+/** Takes the first step of a redirect by the rules of `fetch`, which takes the others. */
+function follow(from: URL, to: URL, status: number, init: RequestInit): Promise<Response> {
+  if (!/^https?:$/.test(to.protocol)) throw new TypeError("fetch failed", { cause: new Error("a redirect must lead to an HTTP address") });
+  const headers = new Headers(init.headers);
+  if (to.origin !== from.origin) headers.delete("authorization");
+  const becomesGet = status === 303 ? init.method !== "HEAD" : status < 303 && init.method === "POST";
+  if (becomesGet) headers.delete("content-type");
+  return fetch(to.href, { ...init, headers, ...(becomesGet && { method: "GET", body: null }) });
+}
+
+class NodeResponse implements StoreResponse {
+  readonly status: number;
+  readonly ok: boolean;
+  readonly headers: StoreResponse["headers"];
+  readonly #received: Received["body"];
+  readonly #isCompressed: boolean;
+  #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined;
+
+  constructor({ message: { statusCode: status, headers }, body }: Received) {
+    this.status = status;
+    this.ok = status < 300;
+    this.headers = { get: (name) => headers[name.toLowerCase()] ?? null, has: (name) => name.toLowerCase() in headers };
+    this.#received = body;
+    this.#isCompressed = /gzip$/i.test(headers["content-encoding"] ?? "") && status !== 204 && status !== 304;
+  }
+
+  get body(): ReadableStream<Uint8Array<ArrayBuffer>> {
+    if (this.#isCompressed) return (this.#body ??= this.#received.stream().pipeThrough(new DecompressionStream("gzip")));
+    return (this.#body ??= this.#received.stream());
+  }
+
+  async text(): Promise<string> {
+    return this.#isCompressed ? new Response(this.body).text() : decoder.decode(await this.#received.bytes());
+  }
+}
