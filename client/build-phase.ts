@@ -1,5 +1,4 @@
 /** Some frameworks import every route while they build an application, usually without the variables of its deployment. */
-import { isNextJs, uncached } from "./transport/uncached.ts";
 
 interface Globals {
   readonly process?: { readonly env?: Readonly<Record<string, string | undefined>> };
@@ -15,12 +14,4 @@ export function optionalVariable(name: string): string | undefined {
 /** Whether this code has been imported by the build of Next.js or SvelteKit. */
 export function isBuilding(): boolean {
   return optionalVariable("NEXT_PHASE") === "phase-production-build" || optionalVariable("SVELTEKIT_FORK") !== undefined;
-}
-
-/**
- * Next.js tries to prerender each page, and leaves it to the server at its first uncached request. This has the same effect, without a network.
- * @throws the error with which Next.js stops prerendering
- */
-export async function stopPrerendering(): Promise<void> {
-  if (isNextJs()) await fetch("data:,", uncached({}));
 }

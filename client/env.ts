@@ -1,7 +1,8 @@
 /** Creates a client from environment variables, on hosts that have them: Node, Deno, Bun, and Workers through their bindings. */
 import { type QuorateError, errBadField } from "../core/errors.ts";
 import type { ObjectBinding } from "./transport/binding.ts";
-import { isBuilding, stopPrerendering } from "./build-phase.ts";
+import { isBuilding } from "./build-phase.ts";
+import { stopPrerendering } from "./prerendering.ts";
 import { Client, type ConnectOptions, connect } from "./connect.ts";
 import { adviceForTests, testEnv } from "./test-env.ts";
 

@@ -12,6 +12,7 @@ const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
   { test: /of etcd (a write-only user cannot read previous values|v2 uses the certificate .*)$/, reason: "etcd behaves differently" },
   { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
   { test: /test\/pack\/.*(cloudflare-workers|nextjs-vercel)\.md works as written$/, reason: "runs only at full depth" },
+  { test: /test\/pack\/next-app\.test\.ts/, reason: "runs only at full depth" },
   { test: /test\/client\/store\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
   {
     test: /test\/client\/store\.test\.ts > .*(not supported|refuses a queue, of which no key remains)$/,

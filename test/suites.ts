@@ -35,7 +35,7 @@ const REPETITIONS = [
   // conformance/{one-member,cluster-and-grpc}
   "test/conformance/leader.test.ts",
   // pack/pack, with the guides for Node and the gateway, runtimes/gateway, and the tests in test/worker
-  "test/pack/{gateway-in-production,platform-guides}.test.ts",
+  "test/pack/{gateway-in-production,next-app,platform-guides}.test.ts",
   // examples/examples, which runs the same app in workerd
   "test/examples/shop.test.ts",
   // durable-object-storage/sql-state-storage, which runs the contracts on Node's SQLite, and runtimes/conformance on workerd
@@ -156,7 +156,7 @@ const HEAVY = [
   "test/browser/*.test.ts",
   "test/console/{console,jobs,keyboard,namespaces,one-connection,partition,push,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
-  "test/pack/{pack,prepare,git-install,gateway-in-production,platform-guides}.test.ts",
+  "test/pack/{pack,prepare,git-install,gateway-in-production,next-app,platform-guides}.test.ts",
   "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
   "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];

@@ -11,8 +11,10 @@ const caches = /* @__PURE__ */ new CacheTable<ServiceCache>();
 /** A client keeps its key, and so its lists, when it renews its token. */
 const clientKeys = /* @__PURE__ */ new WeakMap<Store, string>();
 
-/** Returns the cache of a service. @throws the signal's reason */
+/** Returns the cache of a service. @throws the signal's reason; the error with which Next.js stops prerendering */
 export async function sharedCache(context: RecipeContext, name: string, signal: AbortSignal | undefined): Promise<ServiceCache> {
+  const stopping = context.host.stopPrerendering?.();
+  if (stopping !== undefined) await stopping;
   const clientKey = clientKeys.get(context.store) ?? cacheKey(await identify(context, signal));
   clientKeys.set(context.store, clientKey);
   return caches.get(clientKey + name, () => new ServiceCache(name));

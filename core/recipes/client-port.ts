@@ -154,6 +154,14 @@ export interface Host {
   sleepUnref?(ms: number): Promise<void>;
   /** @internal */
   readonly connection?: Connection;
+  /**
+   * @internal Keeps a framework from storing the page that it is rendering. A call that may be answered from memory awaits this before it
+   * uses the wall clock or a random number.
+   * @returns undefined without such a framework; otherwise a promise that rejects with the framework's error if it is prerendering
+   */
+  stopPrerendering?(): Promise<void> | undefined;
+  /** @internal Like `stopPrerendering`, for a synchronous read. It has an effect only during a build. */
+  markDynamic?(): void;
   /** Runs work on this many entries in time slices, yielding to other requests. Omitted on hosts that serve none. */
   inTurns?<T>(entries: number, work: Generator<void, T, void>): Promise<T>;
   /** Whether work passed to `background` is finished even after the response, so that callers need not wait for a release. */

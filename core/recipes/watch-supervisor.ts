@@ -54,7 +54,9 @@ export class WatchSupervisor {
     this.#host = host;
     this.#what = what;
     this.#work = work;
-    this.#begin();
+    const stopping = host.stopPrerendering?.();
+    if (stopping === undefined) this.#begin();
+    else host.background(this.#beginAfter(stopping));
   }
 
   /** Whether the state is up to date. Restarts the work if the host has stopped it. */
@@ -68,8 +70,9 @@ export class WatchSupervisor {
     return this.#failure;
   }
 
-  /** Restarts the work if the host has stopped it. */
+  /** Call it before each read of the state. Restarts the work if the host has stopped it. */
   revive(): void {
+    this.#host.markDynamic?.();
     if (this.#sinceHeartbeatMs > this.#timeoutMs) this.#restart();
   }
 
@@ -108,6 +111,8 @@ export class WatchSupervisor {
   }
 
   async #untilAvailable(hasState: () => boolean): Promise<void> {
+    const stopping = this.#host.stopPrerendering?.();
+    if (stopping !== undefined) await stopping;
     const startedMs = this.#host.monotonicMs();
     const until = startedMs + CURRENT_MS;
     for (;;) {
@@ -143,6 +148,18 @@ export class WatchSupervisor {
     this.#wasRestarted = true;
     this.#failure = undefined;
     this.#begin();
+  }
+
+  /** A page that is being prerendered cannot run a watch, so the next use begins it. */
+  async #beginAfter(stopping: Promise<void>): Promise<void> {
+    const { signal } = this.#over;
+    const isPrerendering = await stopping.then(
+      () => false,
+      () => true,
+    );
+    if (signal.aborted) return;
+    if (isPrerendering) this.#timeoutMs = 0;
+    else this.#begin();
   }
 
   #begin(): void {

@@ -98,6 +98,7 @@ export function config(
 
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
+    await host.stopPrerendering?.();
     const { cache, received } = caches.get(storeKey(store), () => openConfig(namespace, reader, onInvalid));
     const hasFallback = (): boolean => cache.value !== undefined || onError === "allow";
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };

@@ -1,6 +1,7 @@
 /** What the callers of a gateway get. */
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Host } from "../../../core/recipes/client-port.ts";
+import { isPrerenderInterrupt } from "../../transport/uncached.ts";
 import { asksForWebSocket, endToEndHeaders } from "./headers.ts";
 import { type Route, publicLocation } from "./location.ts";
 
@@ -19,9 +20,10 @@ export function publicResponse(response: Response, route: Route): Response {
 
 /**
  * Answers a call that has failed. Only the log has the error, because it may name private addresses.
- * @throws the error if it shows a mistake in the gateway, such as a missing grant
+ * @throws the error if it shows a mistake in the gateway, such as a missing grant, or is meant for Next.js
  */
 export function failureResponse(host: Host, service: string, error: unknown): Response {
+  if (isPrerenderInterrupt(error)) throw error;
   const hasNoInstance = isQuorateError(error);
   if (hasNoInstance && error.reason !== "nothingThere" && error.code !== "unavailable") throw error;
   const status = hasNoInstance ? 503 : 502;
