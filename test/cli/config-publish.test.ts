@@ -1,7 +1,8 @@
 /** `quorate config publish` with a file, on a real server with authentication. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import * as z from "zod";
 import { type FullClient, connectAll, publishConfig, readConfig } from "../../client/all.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { changesTo } from "../../runtime-node/cli/commands/recipes/config-difference.ts";
@@ -134,4 +135,22 @@ test("a difference does not overwrite a key that was added or changed since", as
 test("a new configuration is pointed out, because its name may be mistyped", async () => {
   expect((await publish("shpo", "a: 1")).stderr).toContain("the configuration shpo had no values");
   expect((await publish("shpo", "a: 2")).stderr).toBe("");
+});
+
+test.each([
+  ["value", "limit: 500\npayments: false", [], "payments: false"],
+  ["deletion", "payments: false", ["limit="], "payments: false"],
+  ["value, beside a new one", "limit: 500\npayments: false", [], "payments: false\nbanner: Sale"],
+])("a value that readers hold back because of an invalid %s is published again, once", async (what, invalid, more, again) => {
+  using _ = vi.spyOn(console, "warn").mockReturnValue();
+  const name = `held-${what.length}`;
+  const schema = z.object({ limit: z.int().max(100), payments: z.boolean() });
+  const payments = async (): Promise<boolean> => (await q.config(name, schema).read()).values.payments;
+  await q.config(name, schema).transact((changes) => [changes.set("limit", 20), changes.set("payments", true)]);
+  await publish(name, invalid, ...more);
+  expect((await publish(name, invalid, ...more)).stdout).toContain("no changes to publish");
+  expect(await payments()).toBe(true);
+  expect((await publish(name, again)).stdout).toMatch(/^unchanged, but written again .*: payments$/m);
+  expect(await payments()).toBe(false);
+  expect((await publish(name, again)).stdout).toContain("no changes to publish");
 });

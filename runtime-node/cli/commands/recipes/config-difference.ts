@@ -11,6 +11,8 @@ import type { Shown } from "../../output/printer.ts";
 interface Difference {
   readonly before: ConfigSnapshot;
   readonly changes: readonly ConfigChange[];
+  /** Keys that are written although their values do not change. */
+  readonly repeated: readonly string[];
   /** Keys that the file lacks. */
   readonly kept: readonly string[];
   /** undefined: nothing was published. */
@@ -34,16 +36,22 @@ export function changesTo({ entries }: ConfigSnapshot, wanted: ReadonlyMap<strin
 }
 
 /** The output of `config publish`. */
-export function shownDifference({ before, changes, kept, publishedAt, showsValues }: Difference): Shown {
+export function shownDifference({ before, changes, repeated, kept, publishedAt, showsValues }: Difference): Shown {
   const rows = changes.map(({ key, value }) => ({ key, before: textOf(before.entries.get(key)?.value), after: textOf(value) }));
   const keysOnly = rows.map((row) => ({ key: row.key, change: kindOf(row) }));
   const lines = showsValues ? rows.flatMap(linesOf) : keysOnly.map(({ key, change }) => `${change} ${key}`);
+  if (repeated.length > 0) lines.push(`unchanged, but written again in case readers hold it back: ${repeated.join(", ")}`);
   if (kept.length > 0) lines.push(`kept, although not in the file: ${kept.join(", ")} (the argument KEY= deletes a key)`);
   if (publishedAt !== undefined) lines.push(`published at revision ${publishedAt}`);
-  else lines.push(changes.length === 0 ? "no changes to publish" : "dry run: nothing was published");
+  else lines.push(changes.length + repeated.length === 0 ? "no changes to publish" : "dry run: nothing was published");
   return {
     simple: () => utf8Encode(lines.map((line) => `${inOneLine(line)}\n`).join("")),
-    json: () => ({ ...(publishedAt !== undefined && { revision: publishedAt }), changes: showsValues ? rows : keysOnly, kept }),
+    json: () => ({
+      ...(publishedAt !== undefined && { revision: publishedAt }),
+      changes: showsValues ? rows : keysOnly,
+      ...(repeated.length > 0 && { repeated }),
+      kept,
+    }),
   };
 }
 

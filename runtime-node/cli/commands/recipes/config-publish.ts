@@ -17,6 +17,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { addressedStore } from "../../whole-cluster.ts";
 import { changesTo, shownDifference } from "./config-difference.ts";
+import { findHeldBack } from "./config-held-back.ts";
 import { redactFileError, redactRefusal, redacted } from "./config-redaction.ts";
 import { printError } from "../../../visible-text.ts";
 
@@ -28,7 +29,8 @@ interface PublishFlags {
 
 const NOTES = `The file has a format of quorate import; - is standard input. Each top-level name of YAML or JSON is a key, and its value keeps its
 type. In a .env file, a value in quotes is text, and others get their type as arguments do. Arguments override the file. Keys that
-the file lacks are kept and listed.`;
+the file lacks are kept and listed. An unchanged value is published again if it was last changed together with a key that is now left
+out, because readers hold it back if that key is invalid.`;
 
 export function publishCommand(): Command {
   const command = newCommand("publish", "publish a YAML, JSON or .env file, or KEY=VALUE arguments, in one revision");
@@ -78,11 +80,20 @@ async function publish(
   const before = await readConfig(cluster.client(), namespace);
   const changes = changesTo(before, wanted);
   const kept = path === undefined ? [] : [...before.entries.keys()].filter((key) => !wanted.has(key));
-  if (dryRun) await checkAsStore(cluster, namespace, changes);
-  const publishedAt = dryRun || changes.length === 0 ? undefined : await send(cluster, namespace, changes);
+  const repeated =
+    path === undefined ? unchangedIn(pairs, changes) : await findHeldBack(cluster.client(), { namespace, before, wanted, changes });
+  const writes = [...changes, ...repeated];
+  if (dryRun) await checkAsStore(cluster, namespace, writes);
+  const publishedAt = dryRun || writes.length === 0 ? undefined : await send(cluster, namespace, writes);
   if (before.entries.size === 0)
     printError(`Note: the configuration ${namespace} had no values. If it should, check its name and --endpoints.`);
-  print.show(shownDifference({ before, changes, kept, publishedAt, showsValues: !keysOnly }));
+  print.show(shownDifference({ before, changes, repeated: repeated.map(({ key }) => key), kept, publishedAt, showsValues: !keysOnly }));
+}
+
+/** Without a file, every value is published, which a dry run must show. */
+function unchangedIn(pairs: ReadonlyMap<string, Bytes | null>, changes: readonly ConfigChange[]): ConfigChange[] {
+  const changed = new Set(changes.map(({ key }) => key));
+  return [...pairs].filter(([key, value]) => value !== null && !changed.has(key)).map(([key, value]) => ({ key, value }));
 }
 
 /** @returns the path of the file, and the values of the other arguments; null deletes a key */
