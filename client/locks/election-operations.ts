@@ -1,5 +1,6 @@
 /** Leader elections, with one request per operation. See core/recipes/locks/election.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
+import { isQuorateError } from "../../core/errors.ts";
 import { keepTrying } from "../../core/recipes/background-work.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Candidature, Leadership } from "../../core/recipes/locks/election.ts";
@@ -127,11 +128,22 @@ async function lead(
     await work(leadership);
     return leadership.signal.aborted ? undefined : { status: "fulfilled", value: undefined };
   } catch (reason) {
-    if (leadership.signal.aborted) return undefined;
+    if (leadership.signal.aborted) {
+      if (!followsFromLoss(reason, leadership.signal)) {
+        host.log?.("warn", `the work of ${leadership.key} has failed after its leadership had ended: ${String(reason)}`);
+      }
+      return undefined;
+    }
     const hasOwnStoreFailed = (host.connection?.failedMs ?? Infinity) >= startedMs; // the work may also use another
     if (isUnavailable(reason) && hasOwnStoreFailed) throw reason;
     return { status: "rejected", reason };
   } finally {
     await leadership.resign();
   }
+}
+
+/** Whether an error only shows that the work has noticed the end of its term: by the signal, or because the store has refused a call. */
+function followsFromLoss(error: unknown, signal: AbortSignal): boolean {
+  const { name, cause } = Object(error) as Partial<Error>;
+  return error === signal.reason || cause === signal.reason || name === "AbortError" || isQuorateError(error);
 }

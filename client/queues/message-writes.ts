@@ -68,8 +68,6 @@ class MessageWrites implements WriteObserver {
 interface HandleOptions {
   /** For a handler that reports a failure without throwing. */
   readonly hasFailed?: () => boolean;
-  /** Called with an error that causes no retry, because a write has acknowledged the message. */
-  readonly onFinalError?: ((error: unknown) => void) | undefined;
 }
 
 /**
@@ -81,7 +79,7 @@ export async function handleMessage<T>(
   message: object,
   queue: string,
   handle: () => T,
-  { hasFailed, onFinalError }: HandleOptions = {},
+  { hasFailed }: HandleOptions = {},
 ): Promise<Awaited<T>> {
   const writes = new MessageWrites();
   writeObservers.set(message, writes);
@@ -94,7 +92,6 @@ export async function handleMessage<T>(
     return result;
   } catch (error) {
     await writes.settle();
-    if (writes.isAcknowledged) onFinalError?.(error);
     throw error;
   } finally {
     writeObservers.delete(message);

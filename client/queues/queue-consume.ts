@@ -13,6 +13,7 @@ import { errUnanswered, withRetries } from "../../core/recipes/retry.ts";
 import { openScope, unlessAborted } from "../../core/recipes/scope.ts";
 import { abortQuietly, whenAborted } from "../../core/recipes/when-aborted.ts";
 import { describeError } from "../jobs/describe-error.ts";
+import { logFailedMessage } from "./consumer-log.ts";
 import { handleMessage } from "./message-writes.ts";
 import { isPromiseLike, logRejection } from "../../core/recipes/callbacks.ts";
 
@@ -29,7 +30,7 @@ export interface ConsumeOptions extends CallOptions {
   /** Name of the consumer. It is stored with the message, to help find out who is working on it. */
   consumer?: string | undefined;
   /**
-   * Called with errors, also if an acknowledgement is too late. The message may be processed twice then. Default: errors are ignored. If it
+   * Called with errors, also if an acknowledgement is too late. The message may be processed twice then. Default: they are logged. If it
    * throws, the consumer stops.
    */
   onError?: ((error: unknown, delivery: Delivery) => void) | undefined;
@@ -66,7 +67,7 @@ export async function consumeMessages(
   };
   // Not awaited, because it may itself wait for the consumer to stop.
   const onError = (error: unknown, delivery: Delivery): void => {
-    const result: unknown = options.onError?.(error, delivery);
+    const result = reportError(context, options, error, delivery);
     logRejection(context.host, "onError", result);
     if (isPromiseLike(result)) result.then(undefined, fail);
   };
@@ -124,6 +125,11 @@ export async function consumeMessages(
     await acknowledgeEach(processed);
   }
   if (failed !== undefined) throw failed.error;
+}
+
+/** Passes an error to `onError`, or else to the log. @returns what `onError` returns @throws what it throws */
+export function reportError({ host }: RecipeContext, { onError }: ConsumeOptions, error: unknown, delivery: Delivery): unknown {
+  return onError ? onError(error, delivery) : logFailedMessage(host, error, delivery);
 }
 
 /** Runs a last step for a message. A consumer that stops does not wait for the end of an outage. */

@@ -5,7 +5,7 @@
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
 import { openScope } from "../../core/recipes/scope.ts";
-import { type ConsumeOptions, checkConcurrency, workOn } from "./queue-consume.ts";
+import { type ConsumeOptions, checkConcurrency, reportError, workOn } from "./queue-consume.ts";
 import { Delivery } from "./queue-delivery.ts";
 import { takeUntil } from "./queue-operations.ts";
 
@@ -51,7 +51,7 @@ export async function drainMessages(
     const reports: Promise<unknown>[] = [];
     const onError = (error: unknown): void => {
       hasFailed = true;
-      reports.push(Promise.resolve(options.onError?.(error, delivery)).catch((thrown: unknown) => errors.push(thrown)));
+      reports.push(Promise.resolve(reportError(context, options, error, delivery)).catch((thrown: unknown) => errors.push(thrown)));
     };
     await workOn(
       delivery,

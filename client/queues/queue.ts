@@ -81,7 +81,7 @@ export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consum
 
 /** Options of `Queue.consume`. */
 export interface ConsumeOptionsOf extends Pick<ConsumeOptions, "concurrency" | "consumer" | "signal"> {
-  /** Called with errors, also if an acknowledgement is too late. If it throws, the consumer stops. */
+  /** Called with errors, also if an acknowledgement is too late. Default: they are logged. If it throws, the consumer stops. */
   onError?: ((error: unknown, id: string) => void) | undefined;
 }
 
@@ -305,7 +305,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const { onError, ...rest } = options;
     const work = async (delivery: Delivery): Promise<void> => {
       const message = await this.#forHandler(delivery);
-      if (message !== undefined) await this.#handle(message, handle, onError);
+      if (message !== undefined) await handleMessage(message, this.#name, () => handle(message));
     };
     await consumeMessages(this.#context, this.#name, work, {
       ...rest,
@@ -329,7 +329,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const work = async (delivery: Delivery, signal: AbortSignal): Promise<void> => {
       const message = await this.#forHandler(delivery, signal);
       if (message === undefined) undecodable++;
-      else await this.#handle(message, handle, onError);
+      else await handleMessage(message, this.#name, () => handle(message));
     };
     const drained = await drainMessages(this.#context, this.#name, work, {
       ...rest,
@@ -338,14 +338,6 @@ export class Queue<T, In = T> implements TxnQueue<In> {
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });
     return { ...drained, failed: drained.failed + undecodable };
-  }
-
-  /** Without `onError`, the only trace of an error is the message that it returns to the queue, so one that returns none is printed. */
-  #handle(message: QueueMessage<T>, handle: (message: QueueMessage<T>) => unknown, onError: unknown): Promise<unknown> {
-    const onFinalError = (error: unknown): void =>
-      // oxlint-disable-next-line no-console -- see above
-      console.error(`quorate: the handler of ${this.#name} failed after it had acknowledged its message:`, error);
-    return handleMessage(message, this.#name, () => handle(message), onError ? {} : { onFinalError });
   }
 
   /** A condition that must be met before messages are delivered. */

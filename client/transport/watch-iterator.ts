@@ -13,7 +13,7 @@ import type { WatchCall, WatchForm } from "../wire/wire.ts";
 import { isOverloaded } from "./retry-policy.ts";
 import type { StoreStatus } from "./store-status.ts";
 import { type WatchConnection, WatchPolicy, hasFailed } from "./watch-policy.ts";
-import { logRejection } from "../../core/recipes/callbacks.ts";
+import { callListener } from "../../core/recipes/callbacks.ts";
 
 /** A new connection counts as caught up after this time, in which missed changes or an error arrive. */
 const SETTLE_MS = 250;
@@ -178,6 +178,6 @@ class ReconnectingWatch {
   #report(isFollowing: boolean, signal: AbortSignal): void {
     if (isFollowing === this.#isFollowing || signal.aborted) return;
     this.#isFollowing = isFollowing;
-    logRejection(this.#host, "onFollowing", this.#request.onFollowing?.(isFollowing));
+    callListener(this.#host, "onFollowing", () => this.#request.onFollowing?.(isFollowing));
   }
 }

@@ -6,6 +6,11 @@ export function isPromiseLike(result: unknown): result is PromiseLike<unknown> {
   return typeof (result as Partial<PromiseLike<unknown>> | undefined)?.then === "function";
 }
 
+/** Calls a listener that nobody awaits, and logs what it throws or rejects with. @param name such as `onFollowing` */
+export function callListener(host: Pick<Host, "log">, name: string, call: () => unknown): void {
+  logRejection(host, name, new Promise((resolve) => resolve(call())));
+}
+
 /**
  * Logs the failure of an async listener that nobody awaits. As an unhandled rejection, it would end the process.
  * @param name such as `onError` @param result what the listener has returned

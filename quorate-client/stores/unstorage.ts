@@ -3,7 +3,7 @@ import { type Client, type Duration, type Keys, fromEnv } from "../../client/cli
 import { keepTrying } from "../../core/recipes/background-work.ts";
 import { type Names, checkPrefix, namesUnder } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";
-import { logRejection } from "../../core/recipes/callbacks.ts";
+import { callListener } from "../../core/recipes/callbacks.ts";
 
 /** Options of `unstorageDriver`. */
 export interface UnstorageOptions {
@@ -93,7 +93,7 @@ function createDriver(client: () => Client, prefix: string, options: UnstorageOp
       const fail = (error: unknown): void => {
         if (end.signal.aborted) return;
         stop();
-        logRejection(client().host, "onError", onError?.(error));
+        callListener(client().host, "onError", () => onError?.(error));
       };
       try {
         const first = await namesUnder(client(), prefix);

@@ -19,6 +19,8 @@ export interface Context {
   readonly signal: AbortSignal;
   /** Reports the error of work that has started. */
   readonly fail: (error: unknown) => void;
+  /** Whether a line of the log contains all these texts. */
+  readonly hasLogged: (...texts: string[]) => boolean;
   /** Whether a revision is older than the trouble, if anything is. */
   readonly isBeforeTrouble: (revision: number) => boolean;
 }
@@ -86,6 +88,7 @@ export class Program {
       wait,
       signal: this.#stop.signal,
       fail: (error) => void (this.#failure ??= describeError(error)),
+      hasLogged: (...texts) => world.lines.some(({ text }) => texts.every((one) => text.includes(one))),
       isBeforeTrouble: (revision) => revision <= this.revision,
     };
   }

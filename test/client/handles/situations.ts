@@ -76,6 +76,8 @@ export const SITUATIONS = {
   nextTokenInTime: { ...EXPIRING, begin: replaceToken, background: [] },
   nextTokenLate: { ...EXPIRING, changesEarly: true, end: replaceToken, background: ["warn", "info"] },
   badValue: { ...USUAL, forMs: 2_000, begin: (_, programs) => Promise.all(programs.map((program) => program.writeBadValue())) },
+  /** The program passes no handler for errors. */
+  callbackThrows: { ...USUAL, afterMs: 1_000, forMs: 4_000, changesEarly: true },
   restore: {
     ...DOWN,
     begin: async (world, programs) => {

@@ -9,12 +9,14 @@
  *     refused          it has thrown the store's refusal of the token
  *     out of service   it keeps trying, but the store does not have its entry
  *     closed           it has stopped within five seconds, without an error
+ *     logs             its callback has failed, and the log says so
  *     null             the situation does not apply, or adds nothing to the others
  */
+import * as callbacks from "./callbacks.ts";
 import * as calls from "./calls.ts";
 import * as leases from "./leases.ts";
 import type { Handle } from "./program.ts";
-import type { Column } from "./situations.ts";
+import { type Column, SITUATIONS } from "./situations.ts";
 import * as watches from "./watches.ts";
 
 type Cells = Readonly<Record<Column, string | null>>;
@@ -44,6 +46,7 @@ const WATCH: Cells = {
   nextTokenInTime: CONTINUES,
   nextTokenLate: "refused",
   badValue: CONTINUES,
+  callbackThrows: null,
   closedWhileDown: "closed",
   daysPass: CONTINUES,
 };
@@ -116,6 +119,9 @@ function fallback(cell: string, refusal = "refused"): Cells {
     nextTokenLate: `${refusal}, then on`,
   };
 }
+
+/** A callback that nobody awaits. The row of its handle covers the other situations. */
+const CALLBACK = { ...Object.fromEntries(Object.keys(SITUATIONS).map((column) => [column, null])), callbackThrows: "logs" } as Cells;
 
 function row(title: string, handle: Handle, exports: string, usual: Cells, differences: Partial<Cells> = {}): Row {
   return { title, handle, exports: exports.match(/\w+/g) ?? [], cells: { ...usual, ...differences } };
@@ -195,4 +201,13 @@ export const TABLE: readonly Row[] = [
   row("Hono config", calls.honoConfig, "config", fallback("stale, then on", "500"), { badValue: "on" }),
   row("Hono exclusive", calls.honoExclusive, "exclusive", fallback("503, then on", "500")),
   row("Hono idempotent", calls.honoIdempotent, "idempotent", fallback("503, then on", "500")),
+
+  row("handler of consume", callbacks.consumeHandler, "", CALLBACK),
+  row("handler that outlasts its message", callbacks.lateHandler, "", CALLBACK),
+  row("handler of drain", callbacks.drainHandler, "", CALLBACK),
+  row("work of a former leader", callbacks.formerLeader, "", CALLBACK),
+  row("onChange of a near cache", callbacks.cacheOnChange, "", CALLBACK),
+  row("onFollowing of keys.watch", callbacks.watchOnFollowing, "", CALLBACK),
+  row("onFollowing of config.near", callbacks.configOnFollowing, "", CALLBACK),
+  row("callback of unstorage watch", callbacks.unstorageCallback, "", CALLBACK),
 ];

@@ -8,7 +8,10 @@ import {
   rejectMessage,
   returnUndelivered,
 } from "../../../../recipes/queues/queue-flight.ts";
+import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { keysUnder } from "../../../../recipes/requests.ts";
 import { errBadField, errWaitCanceled } from "../../../../errors.ts";
+import { checkAccess } from "../../../auth/authorised-member.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { IDEMPOTENCY_KEY } from "../../idempotency/idempotency-key.ts";
 import { durationField, waitParam } from "../../framework/fields.ts";
@@ -79,6 +82,8 @@ const takeSome = operation("POST", `${PATH}/take`, () => ({
     } = call;
     const { host, recorder } = context;
     const arrivedMs = host.monotonicMs();
+    const checking = checkGrant(call, name);
+    if (checking !== undefined) await checking;
     const { max, visibility: visibilityMs, consumer, wait: waitMs } = query;
     const pop = query.ack === "auto";
     const permissions = `${permissionsKey}\n${request.header("quorate-guard") ?? ""}`;
@@ -110,6 +115,18 @@ const takeSome = operation("POST", `${PATH}/take`, () => ({
     return replyToTake(call, (await waiters.take(services, wait, signal)) ?? { ...taken, waitedMs: 0 });
   },
 }));
+
+/**
+ * Requires the right to remove visible messages. A take only reads an empty queue, which every verb allows, so a consumer without the grant
+ * would seem to work until the first message.
+ * @returns undefined if the caller has it. Otherwise the member catches up first, because a role may just have been granted
+ */
+function checkGrant({ caller, services: { member } }: Pick<Call, "caller" | "services">, name: string): Promise<void> | undefined {
+  const { auth } = member.store;
+  const visible = keysUnder(queueKey(name, STATE.visible));
+  if (auth.permits(caller.user ?? "", "delete", visible) && caller.scope?.permits("delete", visible) !== false) return undefined;
+  return Promise.resolve(member.readBarrier()).then(() => checkAccess(auth, caller, "delete", visible));
+}
 
 function replyToTake(call: Call<{ readonly name: string }>, taken: TakenAfterWait): Promise<ApiReply> | ApiReply {
   const { messages, nextAtMs, revision, waitedMs } = taken;
