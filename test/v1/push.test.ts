@@ -166,10 +166,13 @@ describe("a target", () => {
     await declare({ rate: { limit: 2, per: "10s" } });
     for (const body of "abcd") await enqueue(body);
     await runDue();
-    expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(5_000, -2);
-    member.advance(5_100);
+    expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(10_000, -2);
+    member.advance(9_000);
     await runDue(new PushJob(services));
-    expect(bodies().toSorted()).toEqual([..."abc"]);
+    expect(bodies().toSorted()).toEqual([..."ab"]);
+    member.advance(1_100);
+    await runDue(new PushJob(services));
+    expect(bodies().toSorted()).toEqual([..."abcd"]);
   });
 
   test("gets nothing while paused, and no cancelled message", async () => {
@@ -454,7 +457,7 @@ describe("delivery", () => {
   test("proceeds if the state of its rate limit cannot be stored", async () => {
     await declare({ rate: { limit: 2, per: "10s" } });
     const propose = member.propose.bind(member);
-    const isRateWrite = (body: object): boolean => inspect(body, { depth: null }).includes('"tat"');
+    const isRateWrite = (body: object): boolean => inspect(body, { depth: null }).includes('"starts"');
     const spy = vi.spyOn(member, "propose");
     spy.mockImplementation((body, attributes) => (isRateWrite(body) ? Promise.reject(errNoSpace()) : propose(body, attributes)));
     await runDue();

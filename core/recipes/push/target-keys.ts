@@ -5,7 +5,7 @@
  *     /quorate/queues/<name>/target-paused   exists while it is paused
  *     /quorate/queues/<name>/target-rotated  empty; written with each rotation of the secret
  *     /quorate/queues/<name>/target-error    the last failed attempt
- *     /quorate/queues/<name>/target-rate     the state of its rate limit
+ *     /quorate/queues/<name>/target-rate     the recent starts of attempts, if it has a rate
  *     /quorate/queues/<name>/target-health   exists while it fails or is throttled
  *     /quorate/queues/<name>/pushed/<slot>   recent successful attempts
  *     /quorate/push-failures/<name>/<slot>   recent failed attempts, with their responses; no verb includes them

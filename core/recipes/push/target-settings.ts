@@ -35,6 +35,9 @@ export interface TargetSettings {
   readonly protocol?: "jobs" | undefined;
 }
 
+/** @internal See rate-window.ts. */
+export type TargetRate = NonNullable<TargetSettings["rate"]>;
+
 /**
  * Checks settings, which may also have been written directly to their key.
  * @returns only their known fields, in a fixed order @throws QuorateError `badField`

@@ -21,11 +21,12 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { QuorateError, isQuorateError, isReason } from "../../../errors.ts";
 import { assert } from "../../../invariant.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
-import { type Arrival, type Decision, take } from "../../../recipes/counters/gcra.ts";
 import type { Permit } from "../../../recipes/push/outbound-port.ts";
+import { type Starts, recentStarts, roomIn, withStarts } from "../../../recipes/push/rate-window.ts";
 import { Signer } from "../../../recipes/push/signature.ts";
 import type { TargetAccess } from "../../../recipes/push/target-access.ts";
 import { rateKey, secretsKey, targetKey, targetKeys } from "../../../recipes/push/target-keys.ts";
+import type { TargetRate } from "../../../recipes/push/target-settings.ts";
 import { type TargetState, hasTarget, jsonValue, removingTarget, secretsIn, targetIn, targetValue } from "../../../recipes/push/target.ts";
 import { acknowledgeAll, receiptIn, returnUndelivered } from "../../../recipes/queues/queue-flight.ts";
 import { deadlineSegment } from "../../../recipes/queues/queue-keys.ts";
@@ -333,9 +334,11 @@ export class PushLane {
     const own = this.#bytes < BYTES_MAX.target ? target.settings.concurrency - this.#inFlight : 0;
     const slots = Math.min(isDown(health.outage) ? 1 : BATCH_MAX, own, Math.max(shared, this.#inFlight === 0 ? 1 : 0));
     if (slots <= 0) return 0;
-    const decision = this.#rateDecision(target, slots);
-    if (decision?.ok === false) this.wakeAt(services.host.clockMs() + decision.retryAfterMs);
-    return decision?.taken ?? slots;
+    const { rate } = target.settings;
+    if (rate === undefined) return slots;
+    const { free, retryAtMs } = roomIn(rate, this.#recentStarts(rate));
+    if (free === 0) this.wakeAt(retryAtMs);
+    return Math.min(free, slots);
   }
 
   /**
@@ -365,18 +368,14 @@ export class PushLane {
   }
 
   /** The state of the rate limit is in the store, so that it also holds across leaders, and on an object that sleeps. */
-  #rateDecision({ settings: { rate } }: TargetState, count: number): Decision | undefined {
-    if (rate === undefined) return undefined;
+  #recentStarts(rate: TargetRate): Starts[] {
     const kv = this.#local(rateKey(this.#queue));
-    const stored = kv && objectIn(kv.value);
-    const last =
-      Number.isSafeInteger(stored?.["tat"]) && Number.isSafeInteger(stored?.["part"]) ? (stored as unknown as Arrival) : undefined;
-    return take({ ...rate, burst: rate.limit }, last, this.#host.services.host.clockMs(), 1, count);
+    return recentStarts(rate, kv && objectIn(kv.value), this.#host.services.host.clockMs());
   }
 
   async #takeAndSend(context: RecipeContext, declared: Pick<Attempt, keyof Declared>, max: number): Promise<void> {
     const { target } = declared;
-    const { service, timeoutMs } = target.settings;
+    const { service, timeoutMs, rate } = target.settings;
     const instances = service === undefined ? undefined : await listServices(context, service, {}, { serializable: true });
     const { host } = context;
     [this.#mayHaveMessages, this.#dueAtMs] = [false, null];
@@ -401,8 +400,7 @@ export class PushLane {
       const probeAtMs = await this.#outcomes.probe(target, () => checkWithPermit(services, { ...declared, instances }, stopped));
       return this.wakeAt(probeAtMs ?? Infinity);
     }
-    const next = this.#rateDecision(target, messages.length)?.next;
-    if (next) await this.#finish(this.#saveRate(next));
+    if (rate !== undefined) await this.#finish(this.#saveStarts(rate, messages.length));
     for (const message of messages) this.#host.track(this.#finish(this.#deliver(context, { ...declared, instances, message })));
     this.#releasePermits();
   }
@@ -465,7 +463,8 @@ export class PushLane {
   }
 
   /** Messages that have been taken are not held back if the store refuses this. */
-  async #saveRate(value: Arrival): Promise<void> {
+  async #saveStarts(rate: TargetRate, count: number): Promise<void> {
+    const value = { starts: withStarts(rate, this.#recentStarts(rate), this.#host.services.host.clockMs(), count) };
     try {
       await commit(this.#host.root, txnOf([hasTarget(this.#queue)], [putOp(rateKey(this.#queue), jsonValue(value))]));
     } catch (error) {

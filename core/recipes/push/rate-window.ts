@@ -1,0 +1,49 @@
+/**
+ * The rate of a target: at most `limit` attempts start in any period of `perMs`. A token bucket, as in rate limits, would let twice as many
+ * start in the first period, which breaks the quota that the rate is to protect.
+ *
+ * The state lists the recent starts, oldest first. To bound its size, those in one part of a period count from the latest of them:
+ *
+ *     {"starts":[[1893456000000,8],[1893456002500,2]]}
+ */
+import type { TargetRate } from "./target-settings.ts";
+
+/** A time by the store's clock, and the number of attempts that count from then. */
+export type Starts = readonly [atMs: number, count: number];
+
+/** Number of parts of a period. An attempt counts for at most one part longer than necessary. */
+const PARTS = 64;
+
+/** The starts that still count. @param stored the state, which may be from an earlier release or written by hand */
+export function recentStarts(rate: TargetRate, stored: Readonly<Record<string, unknown>> | undefined, nowMs: number): Starts[] {
+  const listed = stored?.["starts"];
+  if (!Array.isArray(listed)) return startsInBucket(rate, stored?.["tat"], nowMs);
+  // A time far ahead comes from a wrong clock, and must not block the target until then.
+  return listed.filter(isStarts).filter(([atMs]) => Math.abs(nowMs - atMs) < rate.perMs);
+}
+
+/** How many attempts may start now. If none, `retryAtMs` is when the oldest ones stop counting. */
+export function roomIn({ limit, perMs }: TargetRate, recent: readonly Starts[]): { readonly free: number; readonly retryAtMs: number } {
+  const used = recent.reduce((sum, [, count]) => sum + count, 0);
+  return { free: Math.max(0, limit - used), retryAtMs: Math.min(...recent.map(([atMs]) => atMs)) + perMs };
+}
+
+/** Returns the list with further starts. */
+export function withStarts({ perMs }: TargetRate, recent: readonly Starts[], nowMs: number, count: number): Starts[] {
+  const partOf = (atMs: number): number => Math.floor((atMs * PARTS) / perMs);
+  const atMs = Math.ceil(nowMs);
+  const last = recent.at(-1);
+  if (last === undefined || partOf(last[0]) < partOf(atMs)) return [...recent, [atMs, count]];
+  return [...recent.slice(0, -1), [Math.max(last[0], atMs), last[1] + count]];
+}
+
+/** Earlier releases stored when their token bucket is full again (counters/gcra.ts). What is missing from it counts as started now. */
+function startsInBucket({ limit, perMs }: TargetRate, fullAtMs: unknown, nowMs: number): Starts[] {
+  if (typeof fullAtMs !== "number" || fullAtMs <= nowMs) return [];
+  const used = Math.min(limit, Math.ceil(((fullAtMs - nowMs) * limit) / perMs));
+  return [[Math.floor(nowMs), used]];
+}
+
+function isStarts(value: unknown): value is Starts {
+  return Array.isArray(value) && value.length === 2 && value.every((one) => Number.isSafeInteger(one) && one > 0);
+}
