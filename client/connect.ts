@@ -12,6 +12,9 @@ import { log } from "./log.ts";
 import { type ClientHost, type Platform, platform } from "./host.ts";
 import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys/keys.ts";
+import { markDynamic, stopPrerendering } from "./prerendering.ts";
+import { storeFetch } from "./transport/node/store-fetch.ts";
+import { hasWebSocket } from "./transport/node/untouched-fetch.ts";
 import { processBatches } from "./transport/process-batches.ts";
 import { hostDefer } from "./transport/request-context.ts";
 import { socketBody } from "./transport/socket-body.ts";
@@ -37,7 +40,7 @@ export interface ConnectOptions {
   locationHint?: string | undefined;
   /** Access token, or a function that returns one. */
   token?: Token | undefined;
-  /** Function that sends all requests. Default: the global `fetch`. */
+  /** Function that sends all requests. Default: the global `fetch`, or `node:http` on Node if nothing replaces or observes that. */
   fetch?: Fetch | undefined;
   /** Number of attempts for each request, and their timeout. */
   retry?: RetryOptions | undefined;
@@ -122,6 +125,8 @@ export function openStore(
     warn: warnOnce,
     log,
     connection: known.status,
+    stopPrerendering,
+    markDynamic,
     fetchFor: place.fetchFor,
     carriesOn: waitUntil !== undefined,
     endsWork: true,
@@ -132,11 +137,11 @@ export function openStore(
     batches: defer && processBatches(given.fetch ?? place, defer, () => place.monotonicMs()),
     wire: given.wire ?? v1Wire(),
     known,
-    // Wrapped, because some hosts refuse to call `fetch` as a method of another object.
-    fetch: bound?.fetch ?? given.fetch ?? ((input, init) => fetch(input, init)),
+    // Another wire may need all of `Headers`. Wrapped, because some hosts refuse to call `fetch` as a method of another object.
+    fetch: bound?.fetch ?? given.fetch ?? (given.wire ? (input, init) => fetch(input, init) : storeFetch),
     hasCustomFetch: Boolean(bound ?? given.fetch),
     // A custom `fetch` must get all requests, so WebSockets are not used with it.
-    socketBody: bound?.openSocket ?? (given.fetch === undefined && typeof WebSocket === "function" ? openSocket : undefined),
+    socketBody: bound?.openSocket ?? (given.fetch === undefined && hasWebSocket() ? openSocket : undefined),
     hibernates: bound && true,
     host,
     clock,
