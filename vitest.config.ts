@@ -11,7 +11,7 @@ import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig 
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
 import { WAIT_TIMEOUT_MS } from "./test/helpers/wait-timeout.ts";
 import { ProgressReporter } from "./test/progress-reporter.ts";
-import { HAS_MATRIX_CASES, type Project, SUITES, type Suite, filesOf, projectOf, runsWithHono5 } from "./test/suites.ts";
+import { HAS_MATRIX_CASES, type Project, SUITES, type Suite, filesOf, projectOf, runsWithFetch, runsWithHono5 } from "./test/suites.ts";
 
 /** Whether the command line names files or tests. */
 function isSelective(): boolean {
@@ -62,6 +62,10 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
           execArgv: ["--import", new URL("test/helpers/use-hono-5.ts", import.meta.url).href],
           isolate: false,
           restoreMocks: true,
+        }),
+        project("fetch", {
+          include: ["short", "all"].includes(selected) ? filesOf("all").filter(runsWithFetch) : [],
+          execArgv: ["--import", new URL("test/helpers/use-fetch.ts", import.meta.url).href],
         }),
         project("own process"),
         project("vite"),

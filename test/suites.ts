@@ -182,7 +182,13 @@ const USES_HONO = [
 /** Whether a file runs a second time in the short suite, with Hono 5 instead of Hono 4. */
 export const runsWithHono5 = (file: string): boolean => matches(file, USES_HONO);
 
-export type Project = "hono 5" | "shared process" | "own process" | "vite" | "heavy" | "cpu-bound" | "exclusive";
+/** Tests of the client over real connections, which on Node use `node:http` by default. */
+const USES_TRANSPORT = ["test/client/{client,service-fetch,transport}.test.ts"];
+
+/** Whether a file runs a second time in the short suite, with `fetch` as the client's transport. */
+export const runsWithFetch = (file: string): boolean => matches(file, USES_TRANSPORT);
+
+export type Project = "hono 5" | "fetch" | "shared process" | "own process" | "vite" | "heavy" | "cpu-bound" | "exclusive";
 
 /** The Vitest project that runs a file. */
 export function projectOf(file: string): Project {

@@ -42,7 +42,7 @@ export interface ClientRequest {
   destroy(): void;
 }
 
-type Decompress = (bytes: Uint8Array, options: object, done: (error: Error | null, result: Uint8Array<ArrayBuffer>) => void) => void;
+type Decompress = (bytes: Uint8Array, done: (error: Error | null, result: Uint8Array<ArrayBuffer>) => void) => void;
 
 interface Modules {
   readonly http: { readonly Agent: new (options: object) => Agent; readonly ClientRequest: new (options: object) => ClientRequest };

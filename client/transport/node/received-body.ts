@@ -8,18 +8,18 @@ type Chunk = Uint8Array<ArrayBuffer>;
 
 /** It can be read once, in one of three ways. */
 export class ReceivedBody {
+  /** Closes the connection, unless the response has ended. */
+  readonly close: () => void;
   readonly #message: IncomingMessage;
-  readonly #close: () => void;
   readonly #chunks: Chunk[] = [];
   #unreadBytes = 0;
   #hasEnded = false;
   #failure: { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  /** @param close closes the connection, unless the response has ended */
   constructor(message: IncomingMessage, close: () => void) {
     this.#message = message;
-    this.#close = close;
+    this.close = close;
     message.on("data", (chunk) => {
       this.#chunks.push(chunk);
       this.#unreadBytes += chunk.length;
@@ -60,7 +60,7 @@ export class ReceivedBody {
       controller.close();
       controller.byobRequest?.respond(0);
     };
-    return new ReadableStream({ type: "bytes", pull, cancel: this.#close });
+    return new ReadableStream({ type: "bytes", pull, cancel: this.close });
   }
 
   /** @returns undefined at the end */

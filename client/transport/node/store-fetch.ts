@@ -32,7 +32,7 @@ async function nodeFetch(url: URL, init: RequestInit): Promise<StoreResponse> {
   const received = await exchange(url, { method, headers, body, signal });
   const { statusCode, headers: fields } = received.message;
   if (!REDIRECTS.includes(statusCode) || fields["location"] === undefined) return new NodeResponse(received);
-  await received.body.stream().cancel();
+  received.body.close();
   return follow(url, new URL(fields["location"], url), statusCode, { ...init, headers });
 }
 
