@@ -1,12 +1,13 @@
 /** `quorate dev`, with an app that reloads its jobs as a development server does. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import { fromEnv } from "../../client/env.ts";
+import { workerFiles } from "../../runtime-node/cli/commands/setup/init.ts";
 import { programFor } from "../../runtime-node/main.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
 import { freePort } from "../helpers/free-port.ts";
@@ -215,6 +216,26 @@ test("does not overwrite the credentials of another store in Wrangler's file", a
   const { ended } = startDev(folder, await freePort(), "--", "true");
   expect(await ended).toEqual({ code: 128, output: expect.stringContaining(".dev.vars has the credentials of another store") });
   expect(readFileSync(join(folder, ".dev.vars"), "utf8")).toBe(text);
+});
+
+test("says that it replaces a Worker's own store, and leaves Wrangler's file as it was", async () => {
+  const [folder, text] = [tempDir("dev"), "# local\nADMIN_TOKEN=secret\n"];
+  writeFileSync(join(folder, "wrangler.toml"), workerFiles("shop").get("wrangler.toml")!);
+  writeFileSync(join(folder, ".dev.vars"), text);
+  const dev = startDev(folder, await freePort());
+  await dev.printed(/! The Worker in wrangler.toml has its own store/);
+  expect(variablesIn(folder, ".dev.vars")).toMatchObject(variablesIn(folder, ".quorate/.env"));
+  await dev.stop();
+  expect(readFileSync(join(folder, ".dev.vars"), "utf8")).toBe(text);
+});
+
+test("removes the file that it has created for a Worker, also if the command fails", async () => {
+  const folder = tempDir("dev");
+  writeFileSync(join(folder, "wrangler.jsonc"), '// { "name": "NAMESPACES", "class_name": "QuorateNamespace" }\n{}');
+  const { code, output } = await startDev(folder, await freePort(), "--", "sh", "-c", "cat .dev.vars; exit 7").ended;
+  expect(output).toContain("QUORATE_URL=");
+  expect(output).not.toContain("own store");
+  expect([code, existsSync(join(folder, ".dev.vars"))]).toEqual([7, false]);
 });
 
 test("the help groups all commands by task, and begins with dev and serve", async () => {

@@ -13,7 +13,8 @@ import { DEV_ENV_FILE, startDevStore } from "./dev-store.ts";
 import { keepSynced } from "./keep-synced.ts";
 import { addressesOf, guessAddresses } from "./route-addresses.ts";
 import { logRuns } from "./run-log.ts";
-import { checkNoOtherStore, defaultVariablesFile, otherStoreNotes } from "./variables-file.ts";
+import { checkNoOtherStore, defaultVariablesFile, otherStoreNotes, ownStoreNotes, removeVariables } from "./variables-file.ts";
+import { isWorkersFile } from "./wrangler-project.ts";
 
 /** Time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000;
@@ -41,7 +42,7 @@ function log(text: string): void {
 export async function runDev(command: readonly string[], { url, out, reset }: DevFlags): Promise<number> {
   const routes = url?.map(addressesOf) ?? [await guessAddresses(command, process.env["PORT"])];
   const files = [...new Set(out ?? [defaultVariablesFile(command)])].filter((file) => file !== undefined);
-  for (const file of files) checkNoOtherStore(file);
+  for (const file of files) checkNoOtherStore(file, command);
   const savedUrls = new Map(files.map((file) => [file, prepareEnvFile(file)["QUORATE_URL"]]));
   const end = new AbortController();
   const { signal } = end;
@@ -62,13 +63,16 @@ export async function runDev(command: readonly string[], { url, out, reset }: De
     });
     const targets = await listTargets(namespace.client());
     setTimeout(startJobs, targets.length > 0 ? APP_START_MS : 0).unref();
+    // Afterwards, a Worker would prefer the address of the stopped store to its own, even one that it gets later.
+    for (const file of files) if (isWorkersFile(file, command)) cleanup.defer(() => removeVariables(file, variables));
     for (const file of files) updateEnvFile(file, variables);
     if (signal.aborted) return 0;
     log(`Store: ${variables.QUORATE_URL}`);
     log(`Console: ${consoleUrl}`);
     log(`Variables: ${[DEV_ENV_FILE, ...files].join(", ")}`);
     const earlier = { exported: process.env["QUORATE_URL"], saved: savedUrls };
-    for (const line of otherStoreNotes(variables.QUORATE_URL, earlier, command.length > 0)) log(`! ${line}`);
+    const notes = [...otherStoreNotes(variables.QUORATE_URL, earlier, command.length > 0), ...ownStoreNotes(files, command)];
+    for (const line of notes) log(`! ${line}`);
     if (command.length > 0) {
       const job = inBackground(command, { ...process.env, ...variables });
       endings.push(job.ended);
