@@ -1,5 +1,5 @@
 /** Quorate in a namespace, with a scoped token. */
-import { equal } from "node:assert/strict";
+import { equal, ok } from "node:assert/strict";
 import { type FullClient, connectAll } from "../../client/all.ts";
 import { PASSWORD, USER, enableAuthentication } from "../authentication.ts";
 import type { Defer } from "../cleanup.ts";
@@ -64,8 +64,15 @@ async function get({ url, token }: QuorateAccess, path: string, headers: object,
 function withClient(access: QuorateAccess): Follow {
   return async ({ kind, name }, onState, signal) => {
     const q = newClient(access);
-    const states = kind === "config" ? q.config(name).subscribe({ signal }) : q.services.watch(name, { signal });
-    for await (const _ of states) onState();
+    if (kind === "services") {
+      for await (const _ of q.services.watch(name, { signal })) onState();
+      return;
+    }
+    for await (const { entries, changed } of q.config(name).subscribe({ signal })) {
+      // A value is copied when it is read, which is part of the cost.
+      for (const key of changed === "reset" ? entries.keys() : changed) ok(entries.get(key)?.value);
+      onState();
+    }
   };
 }
 

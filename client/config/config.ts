@@ -8,7 +8,7 @@ import {
   type SchemaCheck,
   readConfig,
   setConfigSchema,
-  subscribeConfig,
+  subscribeDeltas,
 } from "../../core/recipes/config/config.ts";
 import { type Rollout, whenRolledOut } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
@@ -169,9 +169,9 @@ export class Config<T, In = T> {
   /** Yields the current state, and then each later one. A value that cannot be decoded is logged, and its key keeps the last valid one. */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
     const values = new SubscribedValues(this.#decode);
-    for await (const step of subscribeConfig(this.#context, this.#namespace, options)) {
-      const { changes } = step;
-      yield { entries: await values.update(step), revision: step.revision, changed: changes === "reset" ? changes : [...changes.keys()] };
+    for await (const delta of subscribeDeltas(this.#context, this.#namespace, options)) {
+      const changed = delta.isReset ? "reset" : [...delta.entries.keys()];
+      yield { entries: await values.update(delta), revision: delta.revision, changed };
     }
   }
 

@@ -1,55 +1,69 @@
 /** The decoded values of a subscription. A key whose value is bad keeps its last valid one. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import type { ConfigStep } from "../../core/recipes/config/config.ts";
+import type { ConfigDelta } from "../../core/recipes/config/config.ts";
 import { logBadValue } from "../keys/decode.ts";
 import type { ConfigDecoder } from "./config-decoder.ts";
+import { copyOnRead, share } from "./copy-on-read.ts";
+import { isPlainData } from "./plain-data.ts";
 
 type Values<T> = Map<string, { value: T; revision: number }>;
 
 export class SubscribedValues<T> {
   readonly #decode: ConfigDecoder<T>;
-  #values = new Map<string, { readonly value: T; readonly revision: number; readonly stored: Bytes }>();
+  #values: Values<T> = new Map();
+  /** The stored form of the values that only the codec can copy, such as instances of a class. */
+  readonly #uncopyable = new Map<string, Bytes>();
   /** The revision of each bad value, so that a reset does not log it again. */
-  #bad = new Map<string, number>();
+  readonly #bad = new Map<string, number>();
 
   constructor(decode: ConfigDecoder<T>) {
     this.#decode = decode;
   }
 
-  /** Must be called for every step. */
-  async update({ entries, changes }: ConfigStep): Promise<Values<T>> {
+  /** Must be called for every delta. */
+  async update({ entries, isReset }: ConfigDelta): Promise<Values<T>> {
     const earlier = this.#values;
-    const logged = this.#bad;
-    if (changes === "reset") {
+    if (isReset) {
       this.#values = new Map();
-      this.#bad = new Map();
+      for (const key of [...this.#uncopyable.keys(), ...this.#bad.keys()]) if (!entries.has(key)) this.#forget(key);
     }
-    for (const key of (changes === "reset" ? entries : changes).keys()) {
-      const entry = entries.get(key);
-      if (entry === undefined) {
-        this.#values.delete(key);
-        this.#bad.delete(key);
+    for (const [key, entry] of entries) {
+      if (entry === null) {
+        this.#forget(key);
         continue;
       }
       const { revision } = entry;
       const decoded = await this.#decode(key, entry.value);
       if ("value" in decoded) {
-        this.#values.set(key, { revision, value: decoded.value, stored: entry.value });
+        this.#remember(key, { revision, value: decoded.value }, entry.value);
         continue;
       }
-      if (logged.get(key) !== revision) logBadValue(decoded);
+      if (this.#bad.get(key) !== revision) logBadValue(decoded);
       this.#bad.set(key, revision);
       if (earlier.has(key)) this.#values.set(key, earlier.get(key)!);
     }
     return this.#copy();
   }
 
-  /** Updates share no objects, because a subscriber may modify them. Other values are decoded only when they change. */
+  #remember(key: string, entry: { value: T; revision: number }, stored: Bytes): void {
+    const isPlain = isPlainData(entry.value);
+    this.#values.set(key, isPlain ? share(entry) : entry);
+    if (isPlain) this.#uncopyable.delete(key);
+    else this.#uncopyable.set(key, stored);
+    this.#bad.delete(key);
+  }
+
+  #forget(key: string): void {
+    for (const byKey of [this.#values, this.#uncopyable, this.#bad]) byKey.delete(key);
+  }
+
+  /** A subscriber may modify an update, so it must never get an object of another one. */
   async #copy(): Promise<Values<T>> {
-    const copy: Values<T> = new Map();
-    for (const [key, { value, revision, stored }] of this.#values) {
-      const again = typeof value === "object" ? await this.#decode(key, stored) : undefined;
-      copy.set(key, { revision, value: again !== undefined && "value" in again ? again.value : value });
+    const copy = copyOnRead(this.#values);
+    for (const [key, stored] of this.#uncopyable) {
+      const { value, revision } = this.#values.get(key)!;
+      const again = await this.#decode(key, stored);
+      copy.set(key, { revision, value: "value" in again ? again.value : value });
     }
     return copy;
   }

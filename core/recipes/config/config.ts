@@ -340,6 +340,33 @@ export async function* subscribeConfig(
   }
 }
 
+/** @internal All values of a namespace, or those that one revision has changed. */
+export interface ConfigDelta extends AsOf {
+  /** Whether the namespace was reloaded, so that keys without an entry no longer exist. */
+  readonly isReset: boolean;
+  /** null: the key was deleted. */
+  readonly entries: ReadonlyMap<string, ConfigEntry | null>;
+}
+
+/** @internal Like `subscribeConfig`, for a caller that keeps the state itself: the cost of a change does not grow with the namespace. */
+export async function* subscribeDeltas(
+  context: RecipeContext,
+  namespace: string,
+  options: FollowOptions = {},
+): AsyncGenerator<ConfigDelta, void, void> {
+  warnUnknown(context.host, "subscribeConfig", options, FOLLOW_OPTIONS);
+  const prefix = configPrefix(namespace);
+  for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
+    if (kvs !== null) {
+      if (!isKnown) yield { revision, isReset: true, entries: await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)) };
+      continue;
+    }
+    const [written, changes] = await inSlices(context.host, events.length, afterEvents(prefix, new Map(), events));
+    const entries = new Map(Array.from(changes.keys(), (key) => [key, written.get(key) ?? null]));
+    if (entries.size > 0) yield { revision, isReset: false, entries };
+  }
+}
+
 function* afterEvents(
   prefix: Bytes,
   before: ReadonlyMap<string, ConfigEntry>,
