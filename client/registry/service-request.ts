@@ -49,6 +49,8 @@ export async function prepareRequest(
   // A read may go to two instances at once.
   const bytesMax = !isSafe && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
   const body = forbidsBody(method) && upload === undefined ? null : await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
+  // The edge runtime of Next.js appends the length of a buffer to this header, and then refuses the result.
+  if (body !== undefined && "EdgeRuntime" in globalThis) headers.delete("content-length");
   // A connection refused after a redirect would look as if the write had not been sent.
   const returnsRedirects = !isSafe || options.gateway !== undefined;
   // An incoming request on Deno has no redirect mode, which `fetch` takes for "follow".

@@ -89,10 +89,11 @@ describe.skipIf(DEPTH < 1)("the newest Next.js (only at full depth, because of i
       expect(await valueAt("/cached")).toBe("built");
     });
 
-    test("a route handler forwards reads, writes and streamed uploads", async () => {
-      expect(await (await fetch(`${url}/gateway`)).text()).toBe("current");
+    const gateways = cacheComponents ? ["/gateway"] : ["/gateway", "/edge-gateway"];
+    test.each(gateways)("%s forwards reads, writes and streamed uploads", async (path) => {
+      expect(await (await fetch(url + path)).text()).toBe("current");
       for (const body of ["one tea", "tea ".repeat(2 ** 19)]) {
-        const response = await fetch(`${url}/gateway`, { method: "POST", body });
+        const response = await fetch(url + path, { method: "POST", body });
         expect([response.status, (await response.text()) === `received ${body}`]).toEqual([200, true]);
       }
     });

@@ -4,6 +4,10 @@ type Files = Readonly<Record<string, string>>;
 
 const IMPORTS = `import { callOrders, forward, q } from "@/store";`;
 
+const GATEWAY = `${IMPORTS}
+    export const GET = (request) => forward(request);
+    export const POST = (request) => forward(request);`;
+
 const SHARED: Files = {
   "jsconfig.json": JSON.stringify({ compilerOptions: { paths: { "@/*": ["./*"] } } }),
   "store.js": `import { fromEnv } from "quorate-client/all";
@@ -46,9 +50,7 @@ const SHARED: Files = {
 
   "app/route/route.js": `${IMPORTS}
     export const GET = async () => new Response("value=" + (await (await forward("/")).text()));`,
-  "app/gateway/route.js": `${IMPORTS}
-    export const GET = (request) => forward(request);
-    export const POST = (request) => forward(request);`,
+  "app/gateway/route.js": GATEWAY,
   "app/revalidate/route.js": `import { revalidatePath } from "next/cache";
     export function POST() {
       revalidatePath("/", "layout");
@@ -68,6 +70,8 @@ const WITHOUT_CACHE_COMPONENTS: Files = {
   "app/cached/page.js": `${IMPORTS}
     export const dynamic = "force-static";
     export default async () => "value=" + (await callOrders());`,
+  "app/edge-gateway/route.js": `${GATEWAY}
+    export const runtime = "edge";`,
   // With `cacheComponents`, Next.js makes such a page await `connection()`.
   "app/loaded-copy/page.js": `${IMPORTS}
     const settings = q.config("shop").near();
