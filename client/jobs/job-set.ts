@@ -1,11 +1,11 @@
 /** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
 import { errBadField } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { parseDuration } from "../../core/recipes/durations.ts";
 import { BATCH_MAX } from "../../core/recipes/queues/queue.ts";
 import type { FullClient } from "../full-client.ts";
 import { type PutMessageOptions, Queue } from "../queues/queue.ts";
 import type { TxnQueue } from "../keys/txn.ts";
-import { warnOnce } from "../warnings.ts";
 import { type JobsConfig, JobsConnection } from "./connection.ts";
 import type { JobDefinition } from "./job.ts";
 import { createTargetCheck } from "./missing-targets.ts";
@@ -100,13 +100,9 @@ function checkInputs(inputs: unknown): void {
 }
 
 /** Untyped programs pass a time or a delay in place of the options. */
-function checkOptions<Options>(options: Options): Options | undefined {
-  if (!(options instanceof Date) && typeof options !== "string") return options;
-  warnOnce(
-    'enqueue ignores a second argument that is not an object of options, such as { delay: "10m" } or { at: date }',
-    "enqueue options",
-  );
-  return undefined;
+function checkOptions<Options>(options: Options): Options | Pick<PutMessageOptions, "at" | "delay"> {
+  if (typeof options === "string" && parseDuration(options, "ms") !== undefined) return { delay: options };
+  return options instanceof Date || typeof options === "string" ? { at: options } : options;
 }
 
 /** Names have no dots, so that the prefix of one set never covers another set. */

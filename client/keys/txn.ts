@@ -51,8 +51,8 @@ export interface TxnPutOptions {
 export interface TxnMessageOptions {
   /** Time before the message is delivered. Default: none. */
   readonly delay?: Duration | undefined;
-  /** Time of the delivery, instead of `delay`. A past time means now. */
-  readonly at?: Date | undefined;
+  /** Time of the delivery, instead of `delay`: also as RFC 3339 text, or in ms since 1970. A past time means now. */
+  readonly at?: Date | string | number | undefined;
   /** From 0, which is delivered first, to 9. Default 5. */
   readonly priority?: number | undefined;
   /** Messages of a group are delivered in order, one at a time. */

@@ -19,6 +19,7 @@ import { deadlineOf, poll, pollOnce } from "../operations/polls.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { warnUnusedByEntry } from "./entry-options.ts";
+import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 function pathOf(name: string): string {
   return `/v1/barriers/${segmentOf(name)}`;
@@ -70,8 +71,9 @@ export async function closeBarrier(context: RecipeContext, name: string, options
  * @throws QuorateError `held` on timeout, with `details.closed` for a further wait; the signal's reason
  */
 export function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
-  warnUnknown(context.host, "barrier.wait", options, ["wait", "closed", "signal"]);
-  return withWaitTimeout(context, options, (given) => waitAt(context, name, given));
+  const limited = timeoutAsWait(options);
+  warnUnknown(context.host, "barrier.wait", limited, ["wait", "closed", "signal"]);
+  return withWaitTimeout(context, limited, (given) => waitAt(context, name, given));
 }
 
 function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {

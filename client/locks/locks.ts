@@ -5,13 +5,14 @@ import { type Holds, acquireAll } from "../../core/recipes/locks/locks.ts";
 import { withWaitTimeout } from "../operations/operation.ts";
 import { pollOnce, rejoining } from "../operations/polls.ts";
 import { acquireLock } from "./lock.ts";
+import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 /**
  * Waits for several locks and acquires all or none. `wait` is the total timeout.
  * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
  */
 export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
-  return withWaitTimeout(context, options, (given) =>
+  return withWaitTimeout(context, timeoutAsWait(options), (given) =>
     rejoining(context, given, (untilMs, isFirst) =>
       pollOnce(context, { untilMs, signal: given.signal, isFirst }, (_waitMs, _isLast, nowMs) => {
         const wait = untilMs === Infinity ? undefined : Math.ceil(Math.max(0, untilMs - nowMs));

@@ -17,6 +17,7 @@ import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operation
 import type { OperationStore } from "../wire/wire.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { warnUnusedByEntry } from "./entry-options.ts";
+import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 /** One party of a complete round. */
 export class Rendezvous implements RendezvousTicket {
@@ -71,8 +72,9 @@ export async function enterRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous> {
-  warnUnusedByEntry(context, "rendezvous.enter", options, "wait");
-  const met = await withWaitTimeout(context, options, (given) =>
+  const limited = timeoutAsWait(options);
+  warnUnusedByEntry(context, "rendezvous.enter", limited, "wait");
+  const met = await withWaitTimeout(context, limited, (given) =>
     runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
       const found = await rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, true));
       if (!isMet(found)) throw errIncomplete(name);

@@ -15,6 +15,7 @@ import { runOperation, parseResponse, callOf, pathWith } from "../operations/ope
 import { asBytes } from "../operations/as-bytes.ts";
 import { pollOnce } from "../operations/polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
+import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
 import { requestId } from "../operations/request-id.ts";
 import { formatDuration, warnIgnored } from "../warnings.ts";
@@ -44,10 +45,11 @@ export async function enqueue(
   bodies: readonly Bytes[],
   options: EnqueueOptions = {},
 ): Promise<string[]> {
-  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal, ...ignored } = options;
+  const timed = withMessageTime(options);
+  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal, ...ignored } = timed;
   warnIgnored("enqueue", ignored);
   const encoded = bodies.map(asBytes);
-  return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
+  return runOperation("enqueue", local.enqueue, [context, name, encoded, timed], async (store) => {
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
     const path = pathWith(`${queuePath(name)}/batch`, { delay: formatDuration(delay, "delay"), at, priority, group, item });
     return sendMessages(store, context.host, { queue: name, path, bodies: encoded, idempotencyKey, itemName: item, signal });

@@ -4,15 +4,16 @@
  */
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
-import { errBadField, errNoResponse, errUnsupported, isQuorateError } from "../../core/errors.ts";
+import { errNoResponse, errUnsupported, isQuorateError } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { withMessageTime } from "./message-time.ts";
 import { handleMessage } from "./message-writes.ts";
 import { deleteQueue } from "../operations/deletion.ts";
 import { operationStore, withWaitTimeout } from "../operations/operation.ts";
 import { type ConsumeOptions, checkHandler, consumeMessages } from "./queue-consume.ts";
 import { Delivery } from "./queue-delivery.ts";
 import { type Drained, drainMessages } from "./queue-drain.ts";
-import { enqueue, type takeMessages, takeUntil } from "./queue-operations.ts";
+import { enqueue, takeUntil } from "./queue-operations.ts";
 import {
   type ListDeadOptions,
   type ListMessagesOptions,
@@ -45,11 +46,11 @@ import type { RejectOptions } from "../../core/recipes/queues/queue-flight.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import { type QueueSettings, setQueue } from "../../core/recipes/queues/queue-settings.ts";
 import type { DelayedMessage, Peeked, QueueState } from "../../core/recipes/queues/queue-state.ts";
-import { type TakeMessagesOptions, VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
+import { type Message, type TakeMessagesOptions, VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
 import type { Operation, TxnRequest } from "../../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "../keys/txn.ts";
 import type { Codec } from "../keys/values.ts";
-import { formatDuration, parseDurationOption, warnIgnored, warnOnce } from "../warnings.ts";
+import { formatDuration, parseDurationOption, warnIgnored } from "../warnings.ts";
 import { type BadValue, type Decoded, logBadValue, tryDecode } from "../keys/decode.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
@@ -64,12 +65,14 @@ export interface QueueOptions {
 export interface PutMessageOptions extends Omit<EnqueueOptions, "delayMs" | "atMs"> {
   /** Time before the message is delivered. Default: none. */
   delay?: Duration | undefined;
-  /** Time of the delivery, instead of `delay`. A past time means now. */
-  at?: Date | undefined;
+  /** Time of the delivery, instead of `delay`: also as RFC 3339 text, or in ms since 1970. A past time means now. */
+  at?: Date | string | number | undefined;
 }
 
 /** Options of `Queue.take`. */
 export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consumer" | "signal"> {
+  /** Visibility timeout. Default: that of the `Queue`. */
+  visibility?: Duration | undefined;
   /** How long to wait for a message. Default: do not wait. */
   wait?: Duration | undefined;
   /**
@@ -81,6 +84,8 @@ export interface TakeOptionsOf extends Pick<TakeMessagesOptions, "max" | "consum
 
 /** Options of `Queue.consume`. */
 export interface ConsumeOptionsOf extends Pick<ConsumeOptions, "concurrency" | "consumer" | "signal"> {
+  /** Visibility timeout. Default: that of the `Queue`. */
+  visibility?: Duration | undefined;
   /** Called with errors, also if an acknowledgement is too late. Default: they are logged. If it throws, the consumer stops. */
   onError?: ((error: unknown, id: string) => void) | undefined;
 }
@@ -158,9 +163,10 @@ export class QueueMessage<T> implements Guard {
    * again.
    * @throws QuorateError `receiptExpired`
    */
-  nack({ delay, dead, reason, signal, ...ignored }: NackOptions = {}): Promise<void> {
+  nack({ delay, dead, reason, signal, ...others }: NackOptions = {}): Promise<void> {
+    const { delayMs: givenMs, ...ignored }: RejectOptions = others;
     warnIgnored("nack", ignored);
-    const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
+    const delayMs = delay === undefined ? givenMs : parseDurationOption(delay, "delay");
     return this.#delivery.reject({ delayMs, dead, reason, signal });
   }
 }
@@ -177,17 +183,7 @@ export interface ListedMessage<T> extends Peeked {
   value: T | undefined;
 }
 
-/** Validates the option `at`. @throws QuorateError `badField` */
-function deliveryTime(at: unknown, delay: unknown): Date | undefined {
-  if (delay instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
-  if (at instanceof Date && Number.isNaN(at.getTime())) throw errBadField("at", "at must be a valid Date");
-  if (at === undefined || at instanceof Date) return at;
-  // It is not refused, because earlier releases accepted any value.
-  warnOnce('adding a message ignores the option "at" unless it is a Date', "at");
-  return undefined;
-}
-
-const CONSUME_OPTIONS = ["concurrency", "consumer", "onError", "signal"] as const;
+const CONSUME_OPTIONS = ["concurrency", "consumer", "visibility", "onError", "signal"] as const;
 
 /** Whether every delivery would fail. Other errors of a codec may be temporary, such as a failure to get the key to decrypt. */
 const isPermanent = ({ error }: BadValue): boolean => isQuorateError(error) && !isUnavailable(error);
@@ -215,26 +211,25 @@ export class Queue<T, In = T> implements TxnQueue<In> {
 
   /** Adds up to 50 messages, all or none. @returns their IDs, in the order of the values @throws QuorateError `queueFull`, `badField` */
   async putAll(values: readonly In[], options: PutMessageOptions = {}): Promise<string[]> {
-    const { delay, at, priority, group, itemName, idempotencyKey, signal, ...ignored } = options;
+    const { delayMs, atMs, priority, group, itemName, idempotencyKey, signal, ...ignored } = withMessageTime(options);
     warnIgnored("adding a message", ignored);
-    const atMs = deliveryTime(at, delay)?.getTime();
-    const delayMs = delay === undefined ? undefined : parseDurationOption(delay, "delay");
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
     return enqueue(this.#context, this.#name, bodies, { delayMs, atMs, priority, group, itemName, idempotencyKey, signal });
   }
 
   /** Returns the operation that adds a message. Call `txn.enqueue` instead. @throws QuorateError `unsupported` with etcd */
-  async enqueueOperation(value: In, { delay = 0, at, priority, group, ...ignored }: TxnMessageOptions = {}): Promise<Operation> {
+  async enqueueOperation(value: In, options: TxnMessageOptions = {}): Promise<Operation> {
+    const { delayMs = 0, atMs, priority, group, ...ignored } = withMessageTime(options);
     warnIgnored("txn.enqueue", ignored);
     if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
     const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
-    const time = deliveryTime(at, delay)?.toISOString();
+    const time = atMs === undefined ? undefined : new Date(atMs).toISOString();
     const operation = {
       op: "enqueue",
       ...names,
       value: await this.#codec.encode(value),
       at: time && utf8Encode(time),
-      delay: formatDuration(parseDurationOption(delay, "delay"), "delay"),
+      delay: formatDuration(delayMs, "delay"),
       priority,
     };
     return operation as unknown as Operation; // the v1 wire passes it on
@@ -276,19 +271,20 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    * @returns an empty array if none arrives within `wait` @throws QuorateError `timeout` if the store does not respond in time
    */
   take(options: TakeOptionsOf = {}): Promise<QueueMessage<T>[]> {
-    warnUnknown(this.#context.host, "take", options, ["max", "wait", "consumer", "ack", "signal"]);
+    warnUnknown(this.#context.host, "take", options, ["max", "wait", "visibility", "consumer", "ack", "signal"]);
     return withWaitTimeout(this.#context, options, (given) => this.#take(given), errNoResponse);
   }
 
-  async #take({ max, wait, consumer, ack = [], signal }: TakeOptionsOf): Promise<QueueMessage<T>[]> {
+  async #take({ max, wait, visibility, consumer, ack = [], signal }: TakeOptionsOf): Promise<QueueMessage<T>[]> {
     const { host } = this.#context;
-    const options = { max, visibilityMs: this.#visibilityMs, consumer, signal };
+    const visibilityMs = this.#visibilityOf(visibility);
+    const options = { max, visibilityMs, consumer, signal };
     let acknowledge = ack.length === 0 ? undefined : ack.map(({ receipt }) => receipt);
     const until = host.monotonicMs() + (wait === undefined ? 0 : milliseconds(wait, "wait"));
     for (;;) {
       const taken = await takeUntil(this.#context, this.#name, { ...options, acknowledge }, until);
       acknowledge = undefined;
-      const found = await Promise.all(taken.messages.map((one) => this.#forTake(this.#delivery(one, taken.sinceMs))));
+      const found = await Promise.all(taken.messages.map((one) => this.#forTake(this.#delivery(one, visibilityMs, taken.sinceMs))));
       const messages = found.filter((one) => one !== undefined);
       if (messages.length > 0 || host.monotonicMs() >= until) return messages;
     }
@@ -302,14 +298,14 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   async consume(handle: (message: QueueMessage<T>) => Promise<unknown>, options: ConsumeOptionsOf = {}): Promise<void> {
     checkHandler(handle);
     warnUnknown(this.#context.host, "consume", options, CONSUME_OPTIONS);
-    const { onError, ...rest } = options;
+    const { visibility, onError, ...rest } = options;
     const work = async (delivery: Delivery): Promise<void> => {
       const message = await this.#forHandler(delivery);
       if (message !== undefined) await handleMessage(message, this.#name, () => handle(message));
     };
     await consumeMessages(this.#context, this.#name, work, {
       ...rest,
-      visibilityMs: this.#visibilityMs,
+      visibilityMs: this.#visibilityOf(visibility),
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });
   }
@@ -322,7 +318,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   async drain(handle: (message: QueueMessage<T>) => unknown, options: DrainOptions = {}): Promise<Drained> {
     checkHandler(handle);
     warnUnknown(this.#context.host, "drain", options, [...CONSUME_OPTIONS, "deadline"]);
-    const { deadline, onError, ...rest } = options;
+    const { deadline, visibility, onError, ...rest } = options;
     const { host } = this.#context;
     const span = deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : deadline;
     let undecodable = 0;
@@ -334,7 +330,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     const drained = await drainMessages(this.#context, this.#name, work, {
       ...rest,
       deadlineMs: span === undefined ? undefined : milliseconds(span, "deadline"),
-      visibilityMs: this.#visibilityMs,
+      visibilityMs: this.#visibilityOf(visibility),
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });
     return { ...drained, failed: drained.failed + undecodable };
@@ -420,8 +416,12 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     );
   }
 
-  #delivery(message: Awaited<ReturnType<typeof takeMessages>>["messages"][number], sentMs: number): Delivery {
-    return new Delivery(this.#context, this.#name, { ...message, receipt: message.receipt! }, this.#visibilityMs, sentMs);
+  #visibilityOf(visibility: Duration | undefined): number {
+    return visibility === undefined ? this.#visibilityMs : parseDurationOption(visibility, "visibility");
+  }
+
+  #delivery(message: Message, visibilityMs: number, sentMs: number): Delivery {
+    return new Delivery(this.#context, this.#name, { ...message, receipt: message.receipt! }, visibilityMs, sentMs);
   }
 
   #decode({ id, body }: Pick<Peeked, "id" | "body">): Promise<Decoded<T>> {

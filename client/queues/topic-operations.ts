@@ -15,6 +15,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, parseResponse, callOf, minRevisionOf, pathWith } from "../operations/operation.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { keyOrRequestId } from "../operations/request-id.ts";
+import { refuseMessageTime } from "./message-time.ts";
 import { warnIgnored } from "../warnings.ts";
 
 /**
@@ -23,6 +24,7 @@ import { warnIgnored } from "../warnings.ts";
  */
 export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
   const { idempotencyKey, signal, ...ignored } = options;
+  refuseMessageTime("an event", ignored);
   warnIgnored("publish", ignored);
   const bytes = asBytes(value);
   return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {

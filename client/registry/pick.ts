@@ -10,13 +10,14 @@ import { runOperation, sendRead, unless } from "../operations/operation.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { FILTER_OPTIONS, READ_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { urlInAddress } from "../../core/recipes/registry/address-url.ts";
-import { warnAboutStrategy } from "../../core/recipes/registry/picker.ts";
+import { checkStrategy, strategyOf } from "../../core/recipes/registry/picker.ts";
 
 /** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
-export function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
+export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
   warnUnknown(context.host, "pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
-  const { strategy, zone, key } = options;
-  warnAboutStrategy(context.host, options, key);
+  const { zone, key } = options;
+  checkStrategy(context.host, options, key);
+  const strategy = strategyOf(options, key); // earlier servers would use `p2c`
   return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
     unless(
       "nothingThere",

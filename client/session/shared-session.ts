@@ -9,6 +9,7 @@ import type { AcquireOptions, Ticket } from "../../core/recipes/locks/acquisitio
 import { prefixOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
+import { timeoutAsWait } from "../locks/timeout-as-wait.ts";
 import { warnOnce } from "../warnings.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
@@ -29,11 +30,11 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
   context: RecipeContext,
   kind: string,
   name: string,
-  options: O,
+  given: O,
   acquire: (options: O) => Promise<T>,
 ): Promise<T> {
+  const options = timeoutAsWait(given);
   const { session, timeout, ...others } = options as O & { readonly timeout?: unknown };
-  // Every acquisition passes here. Without a type check, this mistake would make it wait forever.
   if (timeout !== undefined) warnOnce('acquiring ignores the option "timeout": use "wait"');
   warnUnknown<Record<string, unknown>>(context.host, "acquiring", others, [
     "wait",

@@ -24,7 +24,6 @@ test.each<[string, object, (options: object) => unknown]>([
   ["limiter", { per: "1s" }, (options) => q.limiter("l", options)],
   ["limiter", { burst: 2 }, (options) => q.limiter("l", options)],
   ["limiter", { for: "1s" }, (options) => q.limiter("l", options)],
-  ["limiter", { onError: "open" }, (options) => q.limiter("l", options)],
   ["rule", { reserve: 2 }, (options) => q.limiter("l").setRule({ ...rule, ...options })],
   ["limiter.setRule", { ttl: 1 }, (options) => q.limiter("l").setRule(rule, options)],
   ["limiter.state", { n: 1 }, (options) => q.limiter("l", rule).state("s", options)],

@@ -54,14 +54,23 @@ test("sync names a deployment whose token the store refuses", async () => {
   expect(await sync(define())).toContain("QUORATE_TOKEN");
 });
 
-test("a time in place of the options, and a returned error response, cause warnings", async () => {
+test("a time or a delay in place of the options is applied, and other text is refused", async () => {
+  const { store, jobs } = await setUp();
+  const { q } = store.client();
+  const due = new Date(q.host.wallMs!() + 3_600_000);
+  for (const time of [due, due.toISOString(), "1h"]) await store.run(jobs.mail.enqueue(1, time as never));
+  await expect(store.run(jobs.mail.enqueue(1, "soon" as never))).rejects.toMatchObject({ reason: "badField" });
+  expect(await store.run(q.queue(jobs.mail.queue).state())).toMatchObject({ delayed: 3, visible: 0, inFlight: 0 });
+});
+
+test("a returned error response causes a warning", async () => {
   const { store, jobs, handler } = await setUp();
   const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   handler.mockReturnValue(new Response(null, { status: 500 }));
-  await store.run(jobs.mail.enqueue(1, new Date() as never));
+  await store.run(jobs.mail.enqueue(1));
   await store.advance(1_000);
-  expect(warn.mock.calls.join()).toMatch(/second argument.*status 500/);
+  expect(warn.mock.calls.join()).toMatch(/status 500/);
 });
 
 test("a long run sends its headers and heartbeats first, and then its error with the cause", async () => {

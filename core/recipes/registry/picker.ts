@@ -2,6 +2,7 @@
  * Chooses a node of a pool, based on what the nodes report, on this client's own calls in progress, and on how its earlier calls went. All
  * of this stays in memory and is not shared with other clients.
  */
+import { errBadField } from "../../errors.ts";
 import { firstIndex } from "../../first-index.ts";
 import type { Host } from "../client-port.ts";
 import { Ejection } from "./ejection.ts";
@@ -34,7 +35,7 @@ export interface Candidate {
 export interface PickOptions {
   /**
    * `p2c`: the less busy of two random nodes. `weighted`: at random by weight. `zone`: prefers the caller's zone. `hash`: by a key.
-   * Default `p2c`.
+   * Default: `hash` if these options have a key, `zone` if they have a zone, and otherwise `p2c`.
    */
   strategy?: Strategy | undefined;
   /** Zone of the caller, for the strategy `zone`. */
@@ -89,19 +90,19 @@ export class Picker {
   #observed: readonly Candidate[] | undefined;
   #prepared: Prepared<Candidate> | undefined;
 
-  /** Creates a picker. `host` is that of a client. */
+  /** Creates a picker. `host` is that of a client. @throws QuorateError `badField` */
   constructor(host: Host, options: PickOptions = {}) {
-    const { strategy = "p2c", zone } = options;
+    const { strategy, zone } = options;
     warnUnknown(host, "Picker", options, ["strategy", "zone"]);
-    warnAboutStrategy(host, { strategy, zone });
+    checkStrategy(host, { strategy, zone });
     this.#host = host;
-    this.#strategy = strategy;
+    this.#strategy = strategyOf(options);
     this.#zone = zone;
   }
 
   /** Chooses a node. @param key for `hash`; without one, it works like `p2c` @returns undefined if there is no node to choose */
   pick<T extends Candidate>(nodes: readonly T[], key?: string): T | undefined {
-    if (key !== undefined) warnAboutStrategy(this.#host, { strategy: this.#strategy, zone: this.#zone }, key);
+    if (key !== undefined) checkStrategy(this.#host, { strategy: this.#strategy, zone: this.#zone }, key);
     const prepared = this.#prepare(nodes);
     if (this.#strategy === "hash" && key !== undefined) return highest(key, prepared.healthy, ({ weight }) => weight);
     if (this.#strategy === "weighted") return this.#weighted(prepared);
@@ -201,10 +202,20 @@ export class Picker {
   }
 }
 
-/** Warns about options that have no effect with the strategy. */
-export function warnAboutStrategy(host: Host, { strategy = "p2c", zone }: PickOptions, key?: string): void {
+/** The strategy to use. A key or a zone selects one, unless the caller has named one. */
+export function strategyOf({ strategy, zone }: PickOptions, key?: string): Strategy {
+  if (strategy) return strategy;
+  if (key) return "hash";
+  return zone ? "zone" : "p2c";
+}
+
+/** Warns about options that have no effect with the strategy. @throws QuorateError `badField` if there is no such strategy */
+export function checkStrategy(host: Host, { strategy, zone }: PickOptions, key?: string): void {
+  if (!strategy) return;
+  if (!STRATEGIES.includes(strategy)) {
+    throw errBadField("strategy", `strategy must be one of ${STRATEGIES.join(", ")}; it is ${JSON.stringify(strategy)}`);
+  }
   const warn = (message: string): void => host.warn?.(message, message);
-  if (!STRATEGIES.includes(strategy)) warn(`a pool has no strategy ${JSON.stringify(strategy)}: use one of ${STRATEGIES.join(", ")}`);
   if (zone !== undefined && strategy !== "zone") warn('a pool ignores the zone unless the strategy is "zone"');
   if (zone === undefined && strategy === "zone") warn('the strategy "zone" needs the option "zone"');
   if (key !== undefined && strategy !== "hash") warn('a pool ignores the key unless the strategy is "hash"');

@@ -10,7 +10,7 @@ import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import { WatchSupervisor } from "../watch-supervisor.ts";
 import { type FollowOptions, type KeysAsOf, readUnder } from "../follow.ts";
 import { prefixOf } from "../names.ts";
-import { type PickOptions, Picker } from "./picker.ts";
+import { type PickOptions, Picker, strategyOf } from "./picker.ts";
 import {
   type Entry,
   type RegistryState,
@@ -106,7 +106,7 @@ export interface PickNodeOptions extends PickOptions, ReadOptions {
 export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
   const { strategy, zone, key, ...read } = options;
   const { nodes } = await readPool(context, pool, read);
-  return new Picker(context.host, { strategy, zone }).pick(nodes, key);
+  return new Picker(context.host, { strategy: strategyOf({ strategy, zone }, key), zone }).pick(nodes, key);
 }
 
 /** A node that was chosen for one call. */

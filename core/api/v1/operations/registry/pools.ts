@@ -1,7 +1,7 @@
 /** Operations for pools of nodes that share a load: see core/recipes/registry/pools.ts. */
 import * as z from "zod";
 import { errNoSuch } from "../../../../errors.ts";
-import { STRATEGIES } from "../../../../recipes/registry/picker.ts";
+import { STRATEGIES, strategyOf } from "../../../../recipes/registry/picker.ts";
 import { type PoolState, checkNode, nodeOf, poolPrefix, readPool, watchPool } from "../../../../recipes/registry/pools.ts";
 import { nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { type ListReader, sharedEventData } from "../../framework/list-cache.ts";
@@ -105,16 +105,17 @@ const pick = operation("GET", "/v1/pools/{name}/pick", () => ({
   query: z.object({
     strategy: z
       .enum(STRATEGIES)
-      .default("p2c")
+      .optional()
       .describe(
-        "`p2c`: of two random nodes, the less busy one. `weighted`: random, by weight. `zone`: a node in `zone`. `hash`: always the same node for `key`.",
+        "`p2c`: of two random nodes, the less busy one. `weighted`: random, by weight. `zone`: a node in `zone`. `hash`: always the same node for `key`. Default: `hash` with a `key`, `zone` with a `zone`, and otherwise `p2c`.",
       ),
     key: z.string().optional().describe("For the strategy `hash`."),
     zone: z.string().optional().describe("For the strategy `zone`."),
   }),
   replies: { 200: { description: "The node.", schema: nodeOut } },
   handle: async (call) => {
-    const { strategy, key, zone } = call.query;
+    const { key, zone } = call.query;
+    const strategy = strategyOf(call.query, key);
     const pool = await pools.read(call, poolPrefix(call.params.name));
     const near = strategy === "zone" ? pool.select([zone], (node) => node.zone === zone) : undefined;
     const node = (near?.size ? near : pool.select([], () => true)).pick(call.context.host, strategy, key);

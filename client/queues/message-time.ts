@@ -1,0 +1,52 @@
+/** When a message is delivered. Every call that adds one understands the same options, so that none sends it early. */
+import { errBadField } from "../../core/errors.ts";
+import type { Duration } from "../../core/recipes/durations.ts";
+import { parseDurationOption } from "../warnings.ts";
+
+/** The options of `Queue.put`, and those of `enqueue`. */
+interface TimeOptions {
+  readonly delay?: unknown;
+  readonly at?: unknown;
+  readonly delayMs?: number | undefined;
+  readonly atMs?: number | undefined;
+}
+
+/** RFC 3339. Without an offset, the time would depend on the machine's zone. */
+const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/i;
+/** In 1973. A smaller number is a time in seconds, or a duration. */
+const TIME_MS_MIN = 1e11;
+
+/** Replaces the options for the time of a message by `delayMs` and `atMs`. @throws QuorateError `badField` */
+export function withMessageTime<O extends object>(options: O): Omit<O, keyof TimeOptions> & Record<"delayMs" | "atMs", number | undefined> {
+  const { delay, at, delayMs, atMs, ...others }: O & TimeOptions = options;
+  if (delay instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
+  return {
+    ...others,
+    delayMs: delay === undefined ? delayMs : parseDurationOption(delay as Duration, "delay"),
+    atMs: parseTime(at) ?? atMs,
+  };
+}
+
+/** For a call that cannot wait. @throws QuorateError `badField` if the options ask it to */
+export function refuseMessageTime(call: string, options: TimeOptions): void {
+  const field = (["delay", "at", "delayMs", "atMs"] as const).find((name) => options[name]);
+  if (field !== undefined) throw errBadField(field, `${field}: ${call} cannot be delayed; use a queue or a schedule`);
+}
+
+/** @returns milliseconds since 1970; undefined if there is no time, as in an empty form field */
+function parseTime(at: unknown): number | undefined {
+  if (!at && !Number.isNaN(at)) return undefined;
+  // The times of date libraries, and a `Date` from another realm, have this method too.
+  const plain = at instanceof Date ? at : ((at as { toJSON?(): unknown }).toJSON?.() ?? at);
+  const ms = plain instanceof Date || (typeof plain === "number" && plain >= TIME_MS_MIN) ? new Date(plain).getTime() : parseText(plain);
+  if (!Number.isNaN(ms)) return ms;
+  const shown = typeof at === "string" ? JSON.stringify(at) : String(at);
+  throw errBadField("at", `at must be a valid Date, text such as "2030-01-31T09:00:00Z", or milliseconds since 1970; it is ${shown}`);
+}
+
+function parseText(text: unknown): number {
+  const [time, day] = TIME.exec(typeof text === "string" ? text : "") ?? [];
+  // `Date` would turn the 30th of February into a day in March.
+  const isDay = day !== undefined && new Date(day).toJSON()?.startsWith(day);
+  return isDay ? Date.parse(time!.toUpperCase().replace(" ", "T")) : Number.NaN;
+}
