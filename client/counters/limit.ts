@@ -4,6 +4,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type TakeOptions, type Taken, checkCount, warnUnknownInRule } from "../../core/recipes/counters/limit.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
+import { responseTimer } from "../../core/recipes/response-timer.ts";
 import { errUnanswered } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import * as local from "../operations/recipes-here.ts";
@@ -59,7 +60,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     const left = until - host.monotonicMs();
     try {
       return await within(
-        host,
+        responseTimer(host),
         [signal],
         left === Infinity ? undefined : left > 0 ? left : LAST_ATTEMPT_MS,
         (over) => store.call(call, over),

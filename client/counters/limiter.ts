@@ -1,4 +1,5 @@
 /** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
+import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
@@ -17,6 +18,7 @@ const SUBJECTS_MAX = 10_000;
 const RETRY_MS = 1_000;
 /** A request that has not even failed this long after its timeout was dropped by the host. */
 const OVERDUE_MARGIN_MS = 100;
+const BAD_FALLBACK = 'onError must be "allow", "deny" or { local }';
 
 /** Options of a `Limiter`. Unless it has both `limit` and `per`, it uses the rule that is stored for its name. */
 export interface LimiterOptions extends Partial<Rule> {
@@ -26,7 +28,7 @@ export interface LimiterOptions extends Partial<Rule> {
   for?: Duration | undefined;
   /** Fallback while the store is unavailable. A `local` rule applies to this process alone. Default `"deny"`. */
   onError?: "allow" | "deny" | { local: Rule } | undefined;
-  /** How long to try to reach the store before `onError` applies. At least 1 ms. Default 1 s. */
+  /** How long to try to reach the store before `onError` applies. A blocked event loop extends it. At least 1 ms. Default 1 s. */
   timeout?: Duration | undefined;
   /** @deprecated Use `timeout`. */
   patience?: Duration | undefined;
@@ -173,6 +175,11 @@ export class Limiter {
   }
 
   #withoutStore(subject: string, n: number, cause: Error): LimiterAnswer {
+    const { host } = this.#context;
+    // An outage has its own line, but a single slow response does not.
+    if (host.connection?.isDown !== true) {
+      host.warn?.(`the limiter ${JSON.stringify(this.#name)} has decided without the store: ${cause.message}`, "limiter fallback");
+    }
     return Object.defineProperty(this.#fallback(subject, n), "cause", { value: cause });
   }
 
@@ -180,7 +187,8 @@ export class Limiter {
     const { host } = this.#context;
     const { onError = "deny" } = this.#options;
     if (onError === "allow") return { ok: true, remaining: 0, retryAfterMs: 0, by: "error" };
-    if (typeof onError !== "object") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
+    if (onError === "deny") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
+    if (typeof onError !== "object") throw errBadField("onError", `the store is unavailable, and ${BAD_FALLBACK}`);
     const { ok, remaining, retryAfterMs, next } = take(rateOf(onError.local), this.#local.get(subject), host.monotonicMs(), n);
     if (next !== null) remember(this.#local, subject, next);
     return { ok, remaining, retryAfterMs, by: "error" };
@@ -199,7 +207,8 @@ function warnUnused(context: RecipeContext, options: LimiterOptions): void {
   if (reserve === undefined) warnUnknown(host, 'a limiter without "reserve"', { for: options.for }, []);
   if (typeof onError === "object") warnUnknownInRule(context, onError.local);
   else if (!["allow", "deny"].includes(onError)) {
-    host.warn?.('limiter ignores the option "onError" unless it is "allow", "deny" or { local }', "limiter onError");
+    // It is refused only when it is needed, because the limiter works until then.
+    host.warn?.(`a limiter will throw while the store is unavailable: ${BAD_FALLBACK}`, "limiter onError");
   }
 }
 

@@ -27,7 +27,7 @@ export function isTimeout(reason: unknown): boolean {
 }
 
 /** @param waitMs undefined: no time limit */
-export function openScope(host: Host, signals: readonly (AbortSignal | undefined)[], waitMs?: number): Scope {
+export function openScope(host: Pick<Host, "sleep">, signals: readonly (AbortSignal | undefined)[], waitMs?: number): Scope {
   const all = new AbortController();
   const { signal: over } = all;
   let timedOut = false;
@@ -60,7 +60,7 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefin
  * @param late returns the result, or throws the error, if the work has failed because of the timeout. Default: the error of the work
  */
 export async function within<T>(
-  host: Host,
+  host: Pick<Host, "sleep">,
   signals: readonly (AbortSignal | undefined)[],
   wait: Duration | undefined,
   work: (signal: AbortSignal) => Promise<T>,

@@ -5,6 +5,7 @@ import { type Client, type ConnectOptions, type Duration, type FullClient, fromE
 import { hasOwnStore } from "../../client/env.ts";
 import { isReason } from "../../core/errors.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
+import { responseTimer } from "../../core/recipes/response-timer.ts";
 import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
 import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
 
@@ -82,10 +83,14 @@ export async function callStore<T>(
   { signal, waitMs = 0, cleansUp = false }: StoreCallOptions = {},
 ): Promise<T | undefined> {
   const timeoutMs = storeTimeoutMs(options) + waitMs;
-  const scope = openScope(host, [signal], timeoutMs - (cleansUp ? storeTimeoutMs(options) * CLEAN_UP_FRACTION : 0));
+  const timer = responseTimer(host);
+  const scope = openScope(timer, [signal], timeoutMs - (cleansUp ? storeTimeoutMs(options) * CLEAN_UP_FRACTION : 0));
   try {
     const pending = call(scope.signal);
-    return await (cleansUp ? within(host, [], timeoutMs, (deadline) => unlessAborted(pending, deadline)) : pending);
+    const late = (): never => {
+      throw errUnanswered(host);
+    };
+    return await (cleansUp ? within(timer, [], timeoutMs, (deadline) => unlessAborted(pending, deadline), late) : pending);
   } catch (error) {
     const isOutage = scope.timedOut() || isUnavailable(error);
     if (isOutage && options.onError === "allow") return undefined;
