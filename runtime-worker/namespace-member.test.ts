@@ -1,5 +1,5 @@
 /** Housekeeping of a member that restarts all the time, and whose alarm is late. */
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Journal } from "../adapters/durable-object-storage/journal.ts";
 import { hasPagedFormat } from "../adapters/durable-object-storage/schema.ts";
 import { prefixOf } from "../core/recipes/names.ts";
@@ -19,7 +19,7 @@ const raise = (error: unknown): never => {
 };
 
 /** An object whose alarm never fires by itself. */
-function objectOf(db = sqliteStorage(), vars: Partial<Env> = {}) {
+function objectOf(db = sqliteStorage(), vars: Partial<Env> = {}, onFailed: (error: Error) => void = raise) {
   const alarm = { at: null as number | null };
   const storage = Object.assign(db, { getAlarm: async () => alarm.at, setAlarm: async (at: number) => void (alarm.at = at) });
   let member: NamespaceMember | undefined;
@@ -34,7 +34,7 @@ function objectOf(db = sqliteStorage(), vars: Partial<Env> = {}) {
       onError: raise,
       onNotice: () => {},
       audit: undefined,
-      onFailed: raise,
+      onFailed,
     }));
   };
   return { db, alarm, wake };
@@ -72,6 +72,36 @@ test("a request that waits for a lock gets it when the holder's lease expires, w
   await until("the request waits", () => member.replica.store.keyCount() === 2);
   advance(6_000);
   expect(await waiting).toBe(201);
+});
+
+test.each<[string, string, RequestInit]>([
+  ["an event stream", "/v1/watch?prefix=a", { headers: { accept: "text/event-stream" } }],
+  ["a v3 watch", "/v3/watch", { method: "POST", body: '{"create_request":{"key":"YQ=="}}' }],
+  ["a v2 wait", "/v2/keys/a?wait=true", {}],
+  ["a long poll", "/v1/watch?prefix=a&wait=50s", {}],
+])("%s finds out that its object was replaced, and leaves no timer behind", async (_, path, init) => {
+  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
+  onTestFinished(() => void vi.useRealTimers());
+  const onFailed = vi.fn<(error: Error) => void>();
+  const { db, wake } = objectOf(undefined, {}, onFailed);
+  const member = await wake();
+  const client = new AbortController();
+  const response = member.app.app.fetch(new Request(`http://store${path}`, { ...init, signal: client.signal }));
+  await until("the watch", () => member.replica.watchesUsed > 0);
+  const pass = (ms: number): void => {
+    advance(ms);
+    vi.advanceTimersByTime(ms);
+  };
+  pass(5_000);
+  expect(onFailed).not.toHaveBeenCalled();
+  const replaced = new Error("the object is no longer current");
+  const exec = vi.spyOn(db.sql, "exec").mockImplementation(() => raise(replaced));
+  pass(5_000);
+  expect(onFailed.mock.calls).toEqual([[replaced]]);
+  exec.mockRestore();
+  client.abort();
+  await response;
+  await until("the timer to end", () => vi.getTimerCount() === 0);
 });
 
 test("history is compacted and freed although no instance sees more than a few writes", async () => {

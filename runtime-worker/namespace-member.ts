@@ -52,6 +52,8 @@ const MIN_LEASE_TTL_SECONDS = 2;
 const BACKUP_TICK_MS = 500;
 /** Minimum interval of the maintenance that follows requests. */
 const MAINTENANCE_MS = 1_000;
+/** How long requests and streams wait at most before the object checks that it is still the current instance. Each check reads a row. */
+const CURRENT_CHECK_MS = 5_000;
 /** Revisions per automatic compaction. Each one writes two rows, however little it frees. */
 const COMPACTION_REVISIONS = { min: 100, max: 1_000 };
 /** Steps of a migration per alarm. Leases and schedules are served between alarms. */
@@ -97,6 +99,7 @@ export class NamespaceMember {
   readonly #tables: ClosableDatabase;
   readonly #state: SqlStateStorage;
   readonly #onError: MemberOptions["onError"];
+  readonly #onFailed: MemberOptions["onFailed"];
   readonly replica: Replica;
   readonly app: App;
   readonly sockets: V1Sockets;
@@ -115,9 +118,11 @@ export class NamespaceMember {
   #isClosed: boolean;
   #isHalted = false;
   #maintainedAtMs = -Infinity;
-  /** Requests that have no response yet, and a function that cancels the timer that stands in for the alarm while there are any. */
-  #requests = 0;
+  /** Requests without a response and open streams, and a function that cancels the timer that runs while there are any. */
+  #waiting = 0;
   #cancelTimer: (() => void) | undefined;
+  /** When the platform last confirmed that no other instance has replaced this one. */
+  #wasCurrentAtMs = -Infinity;
 
   /** Opens the storage, and initialises it if it is new. @throws QuorateError unimplemented if a newer release has written the tables */
   static async open(options: MemberOptions): Promise<NamespaceMember> {
@@ -133,6 +138,7 @@ export class NamespaceMember {
     const { storage, settings, onError } = options;
     this.#storage = storage;
     this.#onError = onError;
+    this.#onFailed = options.onFailed;
     this.#alarm = new AlarmClock(storage, (error) => onError(error, { what: "setting the alarm" }));
     const tables = (this.#tables = new ClosableDatabase(storage));
     const state = (this.#state = openState(tables, options.history?.nextRevision));
@@ -222,7 +228,10 @@ export class NamespaceMember {
     });
     this.sockets = sockets;
     const app = this.#app(options, routes);
-    this.app = { ...app, app: { fetch: (request, connection) => this.#serve(() => app.app.fetch(request, connection)) } };
+    const onStream = (): (() => void) => this.#beginWaiting();
+    const fetch: App["app"]["fetch"] = (request, connection) =>
+      this.#serve(() => app.app.fetch(request, { isSecure: false, ...connection, onStream }));
+    this.app = { ...app, app: { fetch } };
   }
 
   /** An object that cannot write must still open, to serve reads. */
@@ -325,13 +334,46 @@ export class NamespaceMember {
   /** The alarm may be a minute late, so a request first ends the leases that have expired, and does so again while it waits. */
   async #serve(respond: () => Promise<Response>): Promise<Response> {
     this.#subrequests.chain.received();
-    if (this.#requests++ === 0) this.#cancelTimer = every(MAINTENANCE_MS, () => this.#expireLeases());
+    this.#wasCurrentAtMs = clock.monotonicMs();
+    const endWaiting = this.#beginWaiting();
     try {
       this.#tokenLog.check();
       if (this.#expireLeases()) await this.#untilApplied();
       return await respond();
     } finally {
-      if (--this.#requests === 0) this.#cancelTimer?.();
+      endWaiting();
+    }
+  }
+
+  /** The timer costs nothing, because a request or a stream keeps the object awake anyway. @returns a function to call once at its end */
+  #beginWaiting(): () => void {
+    if (this.#waiting++ === 0) {
+      this.#cancelTimer = every(MAINTENANCE_MS, () => {
+        if (this.#confirmCurrent()) this.#expireLeases();
+      });
+    }
+    return () => {
+      if (--this.#waiting === 0) this.#cancelTimer?.();
+    };
+  }
+
+  /**
+   * The platform checks that an instance is the only one when an event begins, and when it uses the storage. An idle watch does neither, so
+   * on a replaced instance it would send pings and miss all changes.
+   * Source: https://developers.cloudflare.com/durable-objects/platform/known-issues/#global-uniqueness
+   * @returns false if this instance must do no more work
+   */
+  #confirmCurrent(): boolean {
+    if (this.#isHalted) return false;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - this.#wasCurrentAtMs < CURRENT_CHECK_MS) return true;
+    this.#wasCurrentAtMs = nowMs;
+    try {
+      readMetadata(this.#storage.sql, "birth");
+      return true;
+    } catch (error) {
+      this.#onFailed(error instanceof Error ? error : new Error(String(error)));
+      return false;
     }
   }
 

@@ -23,6 +23,8 @@ export interface ConnectionInfo {
   readonly from?: string | undefined;
   /** Opens a WebSocket, after the request has passed all checks. Omitted if the host cannot. */
   readonly upgrade?: ((onSocket: (socket: TextSocket) => void) => Response | Promise<Response>) | undefined;
+  /** Called when a stream such as a watch begins. @returns a function that is called when it has ended */
+  readonly onStream?: () => () => void;
   readonly listener?: ListenerLink;
   /** Whether the request certainly has passed no middleware: see `ApiRequest.serveSubrequest`. */
   readonly isDirect?: boolean;
@@ -103,6 +105,7 @@ class FetchExchange extends Exchange {
   readonly response: Promise<Response>;
   readonly #request: Request | DeferredRequest;
   readonly #upgrade: ConnectionInfo["upgrade"];
+  readonly #onStream: ConnectionInfo["onStream"];
   readonly #listener: ListenerLink | undefined;
   #resolve!: (response: Response | Promise<Response>) => void;
 
@@ -116,6 +119,7 @@ class FetchExchange extends Exchange {
     this.response = new Promise((resolve) => (this.#resolve = resolve));
     this.#request = request;
     this.#upgrade = connection?.upgrade;
+    this.#onStream = connection?.onStream;
     this.#listener = connection?.listener;
   }
 
@@ -196,7 +200,7 @@ class FetchExchange extends Exchange {
     if (typeof body === "function" && this.header("accept-encoding") !== undefined) headers.append("cache-control", "no-transform");
     const isHead = this.method === "HEAD";
     const hungUp = isHead ? AbortSignal.abort() : (listener?.finished() ?? this.#signal);
-    const stream = typeof body === "function" ? streamOf(body, hungUp, listener) : streamOfChunks(body, hungUp);
+    const stream = typeof body === "function" ? streamOf(body, hungUp, listener, this.#onStream?.()) : streamOfChunks(body, hungUp);
     // On Node, the signal of a request stops following its source once the request has been garbage-collected.
     streamRequests.set(stream, this.#request);
     return new Response(isHead ? null : stream, { status, headers });
@@ -257,13 +261,19 @@ function streamOfChunks(chunks: AsyncIterable<Bytes>, hungUp: AbortSignal): Read
 }
 
 /** @param hungUp fires when the client disconnects, for hosts that do not cancel the stream then (workerd), or when the host ends it */
-function streamOf(write: (sink: ReplySink) => void, hungUp: AbortSignal, listener: ListenerLink | undefined): ReadableStream<Uint8Array> {
+function streamOf(
+  write: (sink: ReplySink) => void,
+  hungUp: AbortSignal,
+  listener: ListenerLink | undefined,
+  onEnd?: () => void,
+): ReadableStream<Uint8Array> {
   let resume: (() => void) | undefined;
   let closed: (() => void) | undefined;
   let open = true;
   const close = (): void => {
     if (!open) return;
     open = false;
+    onEnd?.();
     closed?.();
   };
   return new ReadableStream<Uint8Array>(
