@@ -223,13 +223,16 @@ class EdgeReplica {
       return { status: reply.status, headers, body };
     }
     const etag = reply.headers.get("etag");
-    return { cached: this.#store(key, { status: 200, headers: [...headers], body, etag, revision, atMs }) };
+    return { cached: this.#store(key, { status: 200, headers: [...headers], body, etag, revision, atMs }, before) };
   }
 
-  /** Never replaces a newer response with an older one. */
-  #store(key: string, cached: CacheEntry): CacheEntry {
+  /**
+   * Never replaces a newer response with an older one.
+   * @param outdated was received before this read was sent. It is older even with a higher revision, which the store has then lost
+   */
+  #store(key: string, cached: CacheEntry, outdated?: CacheEntry): CacheEntry {
     const before = this.#cache.get(key);
-    if (before !== undefined && before.revision > cached.revision) return before;
+    if (before !== undefined && before !== outdated && before.revision > cached.revision) return before;
     this.#forget(key);
     if (cached.body.length > this.#bytesMax / 8) return cached;
     this.#cache.set(key, cached);

@@ -242,8 +242,8 @@ export class Keys<T, In = T> {
 
   /**
    * Yields the current state, and then every change. There are no gaps or duplicates, across connections and endpoints. If the history that
-   * it needs has been compacted, it yields a `reset` with the current state. Ends without an error when the signal fires.
-   * A value of another type is logged and left out.
+   * it needs has been compacted, or the store has lost its data, it yields a `reset` with the current state. Ends without an error when the
+   * signal fires. A value of another type is logged and left out.
    */
   async *watch(options: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
     warnUnknown(this.#context.host, "keys.watch", options, ["after", "signal", "onFollowing"]);

@@ -1,13 +1,13 @@
 /**
  * A local copy of the keys under a prefix, kept up to date by a watch, so that reads need no request. It always shows the state as of one
- * revision and never goes back to an earlier one. While the store cannot be reached, it keeps the last known state.
+ * revision. Its reads are linearizable, so it goes back to an earlier one only if the store has lost its data. While the store cannot be
+ * reached, it keeps the last known state.
  *
  * With a storage, it starts with the saved state, marked as stale until the current one has arrived.
  *
  * A Worker ends the watch together with the request in which it began. The next use of the cache notices that, marks the state as stale, and
  * begins a new watch.
  */
-import { errBehind } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Attempt, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
@@ -106,7 +106,7 @@ export class NearCache<T> implements AsyncDisposable {
     return this.#entries.size;
   }
 
-  /** Revision of the cached state. It never decreases. */
+  /** Revision of the cached state. It decreases only if the store has lost its data. */
   get revision(): number {
     this.#watch.revive();
     return this.#revision;
@@ -138,8 +138,6 @@ export class NearCache<T> implements AsyncDisposable {
     try {
       for await (const step of this.#keys.watchDecoded(attempt)) {
         if (attempt.signal.aborted) return;
-        // This member lags behind the cached state. Its later changes would not apply to that state, so reload.
-        if (step.revision < this.#revision) throw errBehind({ revision: step.revision, minRevision: this.#revision });
         const badValues = this.#apply(step);
         this.#hasFollowed = true;
         this.#hasState = true;

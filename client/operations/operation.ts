@@ -13,6 +13,7 @@ import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type * as recipes from "./recipes-here.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
+import { repeatIfRevisionLost } from "./monotonic-reads.ts";
 
 type LocalRecipes = typeof recipes;
 type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;
@@ -102,7 +103,9 @@ export function minRevisionOf({ seen }: OperationStore, { serializable, minRevis
 /** Sends a read with the consistency guarantees of `Store.range`. @param field see `parseResponse` */
 export function sendRead<T>(store: OperationStore, path: string, field: keyof T, options: ReadOptions, query: Query = {}): Promise<T> {
   const { serializable, signal } = options;
-  return store.call(callOf("GET", pathWith(path, { ...query, serializable }), field, undefined, minRevisionOf(store, options)), signal);
+  return repeatIfRevisionLost(store, () =>
+    store.call(callOf<T>("GET", pathWith(path, { ...query, serializable }), field, undefined, minRevisionOf(store, options)), signal),
+  );
 }
 
 /** Returns `instead` if the request fails with this reason. */

@@ -4,10 +4,11 @@
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import { isHistoryGone } from "../../core/recipes/follow.ts";
 import { putOwnAt } from "../../core/recipes/put-at.ts";
 import { type Cursor, errCursorChanged, positionIn } from "../../core/recipes/queues/topic.ts";
 import { oneKey, readOf } from "../../core/recipes/requests.ts";
-import { isCompacted, readKeys } from "../../core/recipes/retry.ts";
+import { readKeys } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import type { KeyValue } from "../../core/store/command.ts";
 import { formatCursor, parseCursor } from "./topic-cursor.ts";
@@ -24,12 +25,17 @@ export class TopicAcks {
   #saving: Promise<void> | undefined;
 
   /** @param key of the cursor @param start the position after which the reader begins */
-  constructor(context: RecipeContext, key: Bytes, cursor: Cursor, start: number) {
+  constructor(context: RecipeContext, key: Bytes, cursor: Cursor, start: number, writer = context.host.randomBytes(8).join()) {
     this.#context = context;
     this.#key = key;
     this.#cursor = cursor;
     this.#start = start;
-    this.#writer = context.host.randomBytes(8).join();
+    this.#writer = writer;
+  }
+
+  /** The same reader in a store that has lost its data. */
+  restarted(): TopicAcks {
+    return new TopicAcks(this.#context, this.#key, this.#cursor, 0, this.#writer);
   }
 
   /** Returns when this event or a later one is saved. @throws QuorateError `conflict`; the signal's reason */
@@ -48,6 +54,12 @@ export class TopicAcks {
     const put = await putOwnAt(this.#context, this.#key, value, this.#cursor.modRevision, {});
     if (put.done) {
       this.#cursor = { after, modRevision: put.revision };
+      this.#saved = after;
+      return;
+    }
+    const hasGoneBack = (put.now?.modRevision ?? 0) < this.#cursor.modRevision;
+    // The store has lost this event. As a position, its number would skip those that the store has now.
+    if (hasGoneBack && after > (await readKeys(this.#context, readOf(oneKey(this.#key)))).revision) {
       this.#saved = after;
       return;
     }
@@ -71,7 +83,7 @@ export class TopicAcks {
       const { kvs } = await readKeys(this.#context, readOf(oneKey(this.#key), { revision: this.#cursor.modRevision }));
       if (kvs.length > 0) return false;
     } catch (error) {
-      if (!isCompacted(error)) throw error;
+      if (!isHistoryGone(error)) throw error;
     }
     this.#context.host.log?.("warn", `saving the cursor ${this.#key} again, which a restore or a deletion has removed`);
     return true;

@@ -68,7 +68,8 @@ export class TopicCheckpoints {
     let idle = this.#saveWhileIdle(this.#dueInMs(cursor), signal);
     try {
       for await (const step of subscribe(this.#context, this.#name, { after: startOf(cursor), signal })) {
-        if (step.kind === "reset" && (await this.#isRetained(cursor, { signal }))) continue;
+        // A reset to the beginning means that the store has lost its data, whatever the retention.
+        if (step.kind === "reset" && step.revision > 0 && (await this.#isRetained(cursor, { signal }))) continue;
         idle.close();
         // Read before the reset and saved after it, so that the checkpoint covers only what the consumer has handled.
         const found = step.kind === "reset" ? await this.#findAgain({ signal }) : undefined;

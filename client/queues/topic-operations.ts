@@ -41,6 +41,7 @@ export async function readEvents(context: RecipeContext, name: string, options: 
   const after = parseAfter(options.after ?? 0);
   const { reset, ...page } = await readByKeys(context, name, { ...options, after });
   if (!reset) return page;
+  if (after > page.revision) return { ...page, reset };
   const store = operationStore(context);
   const limit = page.events.length || 1;
   if (store === undefined || limit > EVENTS_DEFAULT) return { ...page, reset };

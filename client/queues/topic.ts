@@ -95,8 +95,9 @@ export class Topic<T, In = T> {
     const { position, checkpoints, messageOf } = await this.#openConsumer(consumer, options.after, options.signal);
     const after = parseAfter(options.after ?? position ?? 0);
     const page = checkpoints?.read(options) ?? readEvents(this.#context, this.#name, { ...options, after });
-    const { events, more, reset = false } = await page;
-    return { events: await Promise.all(events.map(messageOf)), after, more, reset };
+    const { events, more, revision, reset = false } = await page;
+    const hasLostData = reset && after > revision;
+    return { events: await Promise.all(events.map(messageOf)), after: hasLostData ? 0 : after, more, reset };
   }
 
   /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
@@ -121,6 +122,8 @@ export class Topic<T, In = T> {
       opened.checkpoints?.subscribe({ signal }) ??
       subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) });
     for await (const step of steps) {
+      // The store has lost its data. The numbers that were acknowledged would hide the lower ones that follow.
+      if (step.kind === "reset" && step.revision === 0) opened.restart?.();
       yield step.kind === "reset" ? step : await opened.messageOf(step);
     }
   }
@@ -128,9 +131,10 @@ export class Topic<T, In = T> {
   async #openConsumer(consumer: string | undefined, after: number | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
     if (consumer === undefined) return { position: undefined, messageOf: (event) => this.#messageOf(event, undefined) };
     const cursor = parseCursor(await readCursorKey(this.#context, this.#name, consumer, { signal }));
-    const acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
+    let acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
+    const restart = (): void => void (acks = acks.restarted());
     const checkpoints = after === undefined ? new TopicCheckpoints(this.#context, this.#name, consumer, cursor) : undefined;
-    return { position: cursor.after, checkpoints, messageOf: (event) => this.#messageOf(event, acks) };
+    return { position: cursor.after, checkpoints, restart, messageOf: (event) => this.#messageOf(event, acks) };
   }
 
   async #messageOf({ revision, value }: TopicEvent, acks: TopicAcks | undefined): Promise<TopicPage<T>["events"][number]> {
@@ -151,6 +155,8 @@ interface Consumer<T> {
   readonly position: number | undefined;
   /** Only for a reader that starts at the saved position. */
   readonly checkpoints?: TopicCheckpoints | undefined;
+  /** Lets later events be acknowledged although their numbers are lower. */
+  readonly restart?: () => void;
   /** Decodes an event. The messages of one consumer share its cursor. */
   readonly messageOf: (event: TopicEvent) => Promise<TopicPage<T>["events"][number]>;
 }

@@ -12,8 +12,10 @@ export function callMethods(wire: HttpWire, store: OperationStore): Omit<ClientS
   const keepAlive: ClientStore["keepAlive"] = (id, { signal } = {}) => send(wire.keepAlive(id), { lane: "renew" }, signal);
   return {
     range: async (request, { signal, serializable = false, minRevision = 0 } = {}) => {
-      const wanted = serializable ? Math.max(minRevision, store.seen) : minRevision;
-      const read = (fromAny: boolean) => store.call(wire.range!(request, { serializable: fromAny, minRevision: wanted }), signal);
+      const wanted = Math.max(minRevision, store.seen);
+      // A linearizable read includes all that was seen, unless the store has lost it.
+      const read = (fromAny: boolean) =>
+        store.call(wire.range!(request, { serializable: fromAny, minRevision: fromAny ? wanted : minRevision }), signal);
       const found = serializable ? await unless("futureRevision", read(true), undefined) : undefined;
       return found && found.revision >= wanted ? found : read(false); // otherwise that member is behind
     },

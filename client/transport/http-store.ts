@@ -1,8 +1,11 @@
 /** The store over HTTP, for any wire protocol. It connects the queue of calls, their retries, the token and the watches to `fetch`. */
+import { ZERO } from "../../core/bytes/bytes.ts";
 import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { AsOf, Host, WatchRequest } from "../../core/recipes/client-port.ts";
+import { readOf } from "../../core/recipes/requests.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
+import { forgetLostRevision } from "../operations/monotonic-reads.ts";
 import { callOf } from "../operations/operation.ts";
 import { callMethods } from "./call-methods.ts";
 import { callQueue } from "./call-queue.ts";
@@ -147,7 +150,7 @@ export function httpStore({
     learn(known, response.headers);
     if (response.ok || (response.status === 304 && headers?.["if-none-match"])) return response;
     const text = await response.text();
-    throw wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text);
+    throw forgetLostRevision(store, wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text));
   };
 
   const exchange: Sender["exchange"] = async (endpoint, call, used, signal) => {
@@ -233,12 +236,18 @@ export function httpStore({
           const secret = await unlessAborted(acrossRequests(used), signal);
           return socketBody!(endpoint.url + call.path + (secret && `&token=${encodeURIComponent(secret)}`), signal);
         },
+        readRevision: async (signal) => {
+          // The caller may be able to read only these keys. Unlike a watch, a read needs a key.
+          const first = readOf({ key: request.key || ZERO, end: request.end }, { limit: 1, keysOnly: true });
+          return (await methods.range(first, { signal })).revision;
+        },
         renews: (error) => tokens.renews(error, used),
       };
       return { [Symbol.asyncIterator]: () => watchIterator(host, request, watched) };
     },
   };
-  return Object.assign(store, callMethods(wire, store), wire.methods?.(store, host));
+  const methods: Omit<ClientStore, "watch"> = { ...callMethods(wire, store), ...wire.methods?.(store, host) };
+  return Object.assign(store, methods);
 }
 
 /** Decodes a response with a 2xx status. @throws QuorateError if it does not come from the store; the errors of `call.decode` */

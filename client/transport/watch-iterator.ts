@@ -2,9 +2,9 @@
  * A watch that survives its connections. When a connection ends, breaks or goes silent, or its member has no leader, the watch is opened
  * again, preferably at another endpoint, from the revision after the last one delivered.
  */
-import { type QuorateError, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
+import { type QuorateError, errCompacted, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
-import { isTransient, jittered } from "../../core/recipes/retry.ts";
+import { hasLostRevision, isTransient, jittered } from "../../core/recipes/retry.ts";
 import { type Scope, openScope } from "../../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { linesOf } from "./lines.ts";
@@ -27,12 +27,14 @@ export interface Watched {
   callFor(startRevision: number, form: WatchForm): WatchCall;
   /** @returns for a poll without changes, the revision that it has reached, or 0 @throws QuorateError if the store rejects it */
   open(endpoint: Endpoint, call: WatchCall, form: WatchForm, signal: AbortSignal): Promise<ReadableStream<Uint8Array> | number>;
+  /** Reads the revision of the store linearizably. */
+  readRevision(signal: AbortSignal): Promise<number>;
   /** Whether the next request has a new token, which may help after this error. An etcd refuses a token only in the stream. */
   renews(error: QuorateError): boolean;
 }
 
 /** A parsed line, of any wire. */
-type Read = Partial<WatchBatch & { readonly kind: string; readonly error: QuorateError }>;
+type Read = Partial<WatchBatch & { readonly kind: string; readonly memberRevision: number; readonly error: QuorateError }>;
 
 /** Begins a watch. Nothing is sent before its first `next`. */
 export function watchIterator(host: Host, request: WatchRequest, watched: Watched): AsyncIterator<WatchBatch, void> {
@@ -125,12 +127,24 @@ class ReconnectingWatch {
       this.#hasRenewed = false;
       if (this.#isFollowing) this.#watched.status.responded(this.#openedMs);
       signal.throwIfAborted();
+      if (step?.memberRevision !== undefined) await this.#checkRevision(step.memberRevision, scope.signal);
       if (!step?.events) continue;
       this.#policy.onProgress();
       this.#nextRevision = step.revision! + 1;
       if (step.events.length > 0) yield step as WatchBatch;
     }
     return "end";
+  }
+
+  /**
+   * etcd's watch waits for a revision that the store does not have, whereas the v1 API reports it.
+   * @throws QuorateError `compacted` if the store has lost its data, and not if the member only lags
+   */
+  async #checkRevision(memberRevision: number, signal: AbortSignal): Promise<void> {
+    const known = this.#nextRevision - 1;
+    if (memberRevision >= known) return;
+    const revision = await this.#watched.readRevision(signal);
+    if (revision < known) throw errCompacted({ compactRevision: revision });
   }
 
   /** Closes the connection if the work takes too long. */
@@ -165,6 +179,10 @@ class ReconnectingWatch {
       return status.failed(error);
     }
     status.responded(this.#openedMs);
+    if (hasLostRevision(error, this.#nextRevision - 1)) {
+      const message = `the store at ${status.url} is behind a revision that a reader knows, so it may have lost its data: reading it again`;
+      this.#host.warn?.(message, message);
+    }
     if (this.#hasRenewed || !this.#watched.renews(error)) throw error;
     this.#hasRenewed = true;
   }

@@ -195,9 +195,10 @@ function readWatch(line: string): StreamStep | undefined {
   if (line === "") return undefined;
   const { result, error } = JSON.parse(line) as StreamMessage<WatchMessage>;
   if (error !== undefined) throw errorIn(error);
-  const { events = [], canceled, cancel_reason = "", compact_revision } = result ?? {};
+  const { header, events = [], canceled, cancel_reason = "", compact_revision } = result ?? {};
   if (compact_revision !== undefined) throw errCompacted({ compactRevision: Number(compact_revision) });
   if (canceled) throw errorIn({ message: cancel_reason === "" ? errPermissionDenied().message : cancel_reason });
   const all = events.map(eventOf);
-  return all.length === 0 ? undefined : { kind: "events", events: all, revision: all.at(-1)!.kv.modRevision };
+  if (all.length > 0) return { kind: "events", events: all, revision: all.at(-1)!.kv.modRevision };
+  return header?.revision === undefined ? undefined : { kind: "alive", memberRevision: revisionOf(header) };
 }

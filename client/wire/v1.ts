@@ -8,6 +8,7 @@ import type { Queueing } from "../../core/recipes/queueing.ts";
 import { isTransient, isUnknown, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
+import { repeatIfRevisionLost } from "../operations/monotonic-reads.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "../operations/operation.ts";
 import { keyOrRequestId, requestId } from "../operations/request-id.ts";
 import { batched } from "../transport/batcher.ts";
@@ -103,6 +104,7 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<Ht
       // A member without a leader refuses a whole batch, but serves a serializable read.
       return store.call({ method: "POST", path, body: message, repeatable, batchable: !serializable, decode, lane, ...own }, signal);
     };
+    if (serializable && repeatable) return repeatIfRevisionLost(store, alone);
     return isUnbatched ? alone() : unlessAborted(together({ message, repeatable, alone, lane, signal }), signal);
   };
 

@@ -40,8 +40,11 @@ export interface Call<T> extends HttpRequest, Queueing {
   part?: { message: object; read(result: object): T };
 }
 
-/** A parsed line of a stream. `alive` is a heartbeat. */
-export type StreamStep = { kind: "alive" } | ({ kind: "events" } & WatchBatch) | { kind: "failed"; error: QuorateError };
+/** A parsed line of a stream. `alive` is a heartbeat, which may have the revision of the member that serves the watch. */
+export type StreamStep =
+  | { kind: "alive"; memberRevision?: number }
+  | ({ kind: "events" } & WatchBatch)
+  | { kind: "failed"; error: QuorateError };
 
 export interface StreamCall extends HttpRequest {
   /** After this much silence, the connection is considered lost. */

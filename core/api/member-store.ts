@@ -359,6 +359,16 @@ function isChange(result: OperationResult): boolean {
   return result.op === "delete" ? result.deleted > 0 : result.op !== "range";
 }
 
+/**
+ * Checks a revision that a reader knows, and this member does not. Whatever a member has reported is committed, and the barrier waits for
+ * everything that is committed. If the revision is still missing then, the store has lost its data or was replaced by another.
+ * @throws QuorateError `compacted` with a lower revision, so that the reader starts again; the errors of the barrier
+ */
+export async function checkRevisionExists(member: Member, revision: number, signal: AbortSignal | undefined): Promise<void> {
+  await unlessAborted(member.readBarrier(), signal);
+  if (member.store.revision < revision) throw errCompacted({ compactRevision: member.store.revision });
+}
+
 /** A watch yields after a batch of this size. */
 const LARGE_BYTES = 16 * 1024;
 
@@ -369,6 +379,8 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
   readonly #pause: () => Promise<void>;
   readonly #close = (): void => this.#reader.close();
   readonly #signal: AbortSignal | undefined;
+  /** Set until the first batch, if the watch starts after a revision that the member does not have. */
+  #checkStart: (() => Promise<void>) | undefined;
   /** Whether the last batch was large or slow to find. A watch that replays history may have many more ready. */
   #wasLarge = false;
   /** Whether it is scanning past changes, rather than waiting for new ones. */
@@ -380,11 +392,14 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
     this.#reader = this.#open();
     this.#pause = pause;
     this.#signal = signal;
+    const known = options.startRevision - 1;
+    if (known > member.store.revision) this.#checkStart = () => checkRevisionExists(member, known, signal);
     if (signal?.aborted) this.#reader.close();
     signal?.addEventListener("abort", this.#close);
   }
 
   async next(): Promise<IteratorResult<WatchBatch, undefined>> {
+    if (this.#checkStart !== undefined) await this.#start(this.#checkStart);
     if (this.#wasLarge) await this.#pause();
     for (;;) {
       const step = await this.#reader.next();
@@ -410,6 +425,16 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
     this.#signal?.removeEventListener("abort", this.#close);
     this.#reader.close();
     return DONE;
+  }
+
+  async #start(check: () => Promise<void>): Promise<void> {
+    this.#checkStart = undefined;
+    try {
+      await check();
+    } catch (error) {
+      await this.return();
+      if (this.#signal?.aborted !== true) throw error;
+    }
   }
 }
 

@@ -106,6 +106,11 @@ export function isCompacted(error: unknown): boolean {
   return isReason(error, "compacted");
 }
 
+/** Whether a watch failed because the store does not have the revision that its reader knows, and so has lost its data. */
+export function hasLostRevision(error: unknown, known: number): boolean {
+  return isReason(error, "compacted") && Number(error.details["compactRevision"]) < known;
+}
+
 /**
  * Calls `attempt`, and retries transient errors with exponential backoff.
  * @param attempt gets true if an earlier attempt had an unknown outcome, and so may have succeeded

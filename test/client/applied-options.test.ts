@@ -1,7 +1,7 @@
 /** A value whose meaning is clear is applied, and any other is refused. ignored-options.test.ts has the names that a call does not know. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type FullClient, enqueue, setLogger } from "../../client/all.ts";
-import { callOf } from "../../client/operations/operation.ts";
+import { callOf, operationStore } from "../../client/operations/operation.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
@@ -99,7 +99,7 @@ describe.each<[string, (options: object) => Promise<unknown>, (() => Promise<unk
 test("a key or a zone selects the strategy of a pool, and an unknown strategy is refused", async () => {
   for (const id of "abcdef") await store.run(q.pool("p").join(id, { zone: id }));
   const pool = await store.run(q.pool("p").open({ zone: "c" }));
-  const overHttp = (query: string) => q.store.call(callOf<{ id: string }>("GET", `/v1/pools/p/pick?${query}`, "id"));
+  const overHttp = (query: string) => operationStore(q)!.call(callOf<{ id: string }>("GET", `/v1/pools/p/pick?${query}`, "id"));
   const chosen = async (pick: () => { id: string } | Promise<{ id: string } | undefined>): Promise<unknown[]> => {
     const nodes = await store.run(Promise.all(Array.from({ length: 12 }, async () => pick())));
     return [...new Set(nodes.map((node) => node?.id))];

@@ -1,7 +1,7 @@
 /** A consumer that cannot work says so. handles/callbacks.ts has the other callbacks. */
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { type FullClient, setLogger } from "../../client/all.ts";
-import { callOf } from "../../client/operations/operation.ts";
+import { callOf, operationStore } from "../../client/operations/operation.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 
@@ -50,7 +50,7 @@ test("a leader whose work ends with its signal logs nothing", async () => {
 
 test.each(["put", "read"])("a token that may only %s is refused while the queue is empty", async (verb) => {
   const request = callOf<{ token: string }>("POST", "/v1/tokens", "token", { allow: [`queues:empty:${verb}`], ttl: "1h" });
-  const { token } = await store.run(q.store.call(request));
+  const { token } = await store.run(operationStore(q)!.call(request));
   const queue = store.client({ token }).q.queue("empty");
   const refusal = { reason: "permissionDenied", details: { grant: "queues:empty:take" } };
   await expect(store.run(queue.take())).rejects.toMatchObject(refusal);

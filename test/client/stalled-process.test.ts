@@ -2,6 +2,7 @@
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type FullClient, Limiter, setLogger } from "../../client/all.ts";
+import type { OperationStore } from "../../client/wire/wire.ts";
 import { overlay } from "../../core/overlay.ts";
 import { exclusive } from "../../quorate-client/hono/hono.ts";
 import type { TestStore } from "../../testing/test-store.ts";
@@ -32,12 +33,13 @@ function stallingClient(responseMs: number): { readonly q: FullClient; readonly 
       timers.set(resolve, monotonicMs() + ms);
       q.host.sleep(ms, signal).then(resolve, reject);
     });
-  const call: FullClient["store"]["call"] = async (request, signal) => {
+  const direct = q.store as FullClient["store"] & OperationStore;
+  const call: OperationStore["call"] = async (request, signal) => {
     await q.host.sleep(responseMs, signal);
-    return q.store.call(request, signal);
+    return direct.call(request, signal);
   };
   return {
-    q: overlay(q, { host: overlay(q.host, { monotonicMs, sleep }), store: overlay(q.store, { call }) }),
+    q: overlay(q, { host: overlay(q.host, { monotonicMs, sleep }), store: overlay(direct, { call }) }),
     stall(ms) {
       stalledMs += ms;
       for (const [fire, dueMs] of timers) if (dueMs <= monotonicMs()) fire();

@@ -318,7 +318,8 @@ export async function readConfigEntry(
 
 /**
  * Yields a namespace, now and after each change. No change is skipped. If the history that it needs has been compacted, it yields a
- * `reset`. An older state never follows a newer one. Ends without an error when the signal fires.
+ * `reset`. So it does if the store has lost its data, which is the only time that the revision decreases. Ends without an error when the
+ * signal fires.
  */
 export async function* subscribeConfig(
   context: RecipeContext,
@@ -399,7 +400,7 @@ export async function* newestConfig(
   const all = new NearConfig({ store: context.store, host }, namespace, { signal, after, onFollowing });
   try {
     for (let last = -1; ;) {
-      const next = await all.newerThan(last);
+      const next = await all.until((revision) => revision !== last);
       if (next === undefined) return;
       last = next.revision;
       yield next;
@@ -416,8 +417,8 @@ export async function* newestConfig(
 type PrepareState = (step: ConfigStep, signal: AbortSignal) => Promise<ConfigSnapshot["entries"] | void>;
 
 /**
- * A local copy of a namespace, kept up to date. It never goes back to an earlier state, and serves the last one during an outage. If the
- * host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
+ * A local copy of a namespace, kept up to date. It goes back to an earlier state only if the store has lost its data, and serves the last
+ * one during an outage. If the host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
  */
 export class NearConfig {
   readonly #host: Host;
@@ -426,6 +427,8 @@ export class NearConfig {
   #current: ConfigSnapshot | undefined;
   /** Set while some of the current values are bad. */
   #validEntries: ConfigSnapshot["entries"] | undefined;
+  /** Revision of the last state before the store lost its data. */
+  #lostRevision: number | undefined;
   #isClosed = false;
 
   /** Creates a local copy of a namespace and starts to watch it. */
@@ -485,10 +488,15 @@ export class NearConfig {
   }
 
   /** Waits for a newer state; undefined if the copy is closed. @throws the error with which the store refuses the subscription */
-  async newerThan(revision: number): Promise<ConfigSnapshot | undefined> {
+  newerThan(revision: number): Promise<ConfigSnapshot | undefined> {
+    return this.until((now) => now > revision || (revision === this.#lostRevision && now < revision));
+  }
+
+  /** @internal Like `newerThan`, for any condition on the revision. */
+  async until(isWanted: (revision: number) => boolean): Promise<ConfigSnapshot | undefined> {
     for (;;) {
       const { current } = this;
-      if (current !== undefined && current.revision > revision) return current;
+      if (current !== undefined && isWanted(current.revision)) return current;
       if (this.#isClosed) return undefined;
       if (this.#following.failure) throw this.#following.failure.error;
       await this.#following.untilChange();
@@ -505,11 +513,11 @@ export class NearConfig {
   async #follow(steps: AsyncIterable<ConfigStep>, { signal }: Attempt, prepare: PrepareState | undefined): Promise<void> {
     for await (const step of steps) {
       if (signal.aborted) return;
-      // Another member can lag behind the cached state.
-      if (this.#current !== undefined && step.revision < this.#current.revision) continue;
       const validEntries = await prepare?.(step, signal);
       if (signal.aborted) return;
       this.#validEntries = validEntries ?? undefined;
+      // States are read linearizably, so a member that lags cannot cause this.
+      if (this.#current !== undefined && step.revision < this.#current.revision) this.#lostRevision = this.#current.revision;
       this.#current = step;
       this.#following.arrived();
     }

@@ -17,7 +17,7 @@ import { once } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
 import { putOwnAt } from "../put-at.ts";
-import { commit, readKeys, withRetries } from "../retry.ts";
+import { commit, hasLostRevision, readKeys, withRetries } from "../retry.ts";
 import { firstResponse, untilReachable } from "../unlimited-wait.ts";
 import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { SLOWEST, type SharedLease, withSharedLease } from "../session/shared-lease.ts";
@@ -185,6 +185,9 @@ export async function readEvents(context: RecipeContext, name: string, options: 
     txnOf([], [...gapReads(name, after), rangeOp(eventsAfter(name, after), { limit, skipCount: true })]),
     rest,
   );
+  // The store has lost its data, so the numbers of events have begun again.
+  if (after > result.revision && !rest.serializable)
+    return { ...(await readRetainedEvents(context, name, { ...options, after: 0 })), reset: true };
   const { kvs, more } = result.responses.at(-1) as RangeResult;
   const events = kvs.map((kv) => eventIn(kv, name));
   return { events, more, revision: result.revision, ...(mayHaveGap(result, after) && { reset: true }) };
@@ -279,6 +282,11 @@ export async function* subscribe(context: RecipeContext, name: string, options: 
           return;
         } catch (error) {
           if (!isReason(error, "compacted")) throw error;
+          if (hasLostRevision(error, cursor)) {
+            // The numbers of events have begun again.
+            [cursor, isSure] = [0, false];
+            yield { kind: "reset", revision: 0 };
+          }
         }
       }
       // Each further page begins with the last event again. The oldest are deleted first, so if that is still there, none is missing.

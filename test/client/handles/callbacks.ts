@@ -77,7 +77,7 @@ export const cacheOnChange = throwing(({ q, name }, onChange) => {
 
 export const watchOnFollowing = throwing((context, onFollowing) => {
   const { q, name, signal } = context;
-  return untilEnded(context, Array.fromAsync(q().keys(`${name}/`).watch({ signal, onFollowing })));
+  return untilEnded(context, q().keys(`${name}/`).watch({ after: 1, signal, onFollowing }).next());
 });
 
 export const configOnFollowing = throwing(({ q, name }, onFollowing) => {

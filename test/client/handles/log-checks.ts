@@ -4,8 +4,8 @@ import type { Situation } from "./situations.ts";
 import type { LogLine, World } from "./world.ts";
 
 const NAMED_WITHIN_MS = 10_000;
-/** What a sequence and a topic consumer log about their lost state. The tests of their pages check that. */
-const ABOUT_RESTORE = /restored from a backup|a restore or a deletion/;
+/** What a sequence and a reader log about their lost state. The tests of their pages, and lost-data.test.ts, check that. */
+const ABOUT_RESTORE = /restored from a backup|a restore or a deletion|may have lost its data/;
 
 interface Period {
   readonly beganMs: number;
@@ -28,7 +28,7 @@ export function checkOutageLines(world: World, programs: readonly Program[], { o
     return last.atMs < period.endedMs ? "logs the end of the outage too early" : undefined;
   };
   return [...new Set(programs.map(({ process }) => process.domain))].flatMap((domain) => {
-    const problem = check(world.lines.filter(({ text }) => text.includes(domain)));
+    const problem = check(world.lines.filter(({ text }) => text.includes(domain) && !ABOUT_RESTORE.test(text)));
     return problem === undefined ? [] : `${domain}: ${problem}`;
   });
 }

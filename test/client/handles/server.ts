@@ -111,15 +111,15 @@ export class Server {
     this.#disk.crash();
   }
 
-  /** Saves the current state as `snapshot restore` would write it: with a higher revision and without history. */
-  async backUp(): Promise<void> {
+  /** Saves the current state as `snapshot restore` would write it: with a higher revision and without history, unless `bump` is 0. */
+  async backUp(bump = BUMP_REVISION_DEFAULT): Promise<void> {
     const { replica } = this.#running!;
     await replica.takeSnapshot(); // only for its metadata, because a backup has another format
     const { meta } = this.#disk.snapshots.at(-1)!;
     const chunks: Uint8Array[] = [];
     for await (const chunk of replica.snapshot()) chunks.push(chunk.slice());
     const totals = await readSnapshotInto(chunks, (options) => new VersionTotaller(options));
-    const renewed = renewedSnapshot(totals, new SnapshotCursor(chunks), { ...totals.header, index: meta.index }, BUMP_REVISION_DEFAULT);
+    const renewed = renewedSnapshot(totals, new SnapshotCursor(chunks), { ...totals.header, index: meta.index }, bump);
     this.#backup = new MemoryLogDisk();
     this.#backup.identity = IDENTITY;
     this.#backup.snapshots = [{ meta, chunks: Array.from(writeSnapshot(renewed), (chunk) => chunk.slice()) }];

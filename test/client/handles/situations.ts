@@ -30,6 +30,9 @@ const DOWN: Situation = { ...USUAL, begin: (world) => world.crash(), end: ({ ser
 const EXPIRING: Situation = { ...USUAL, beforeOpen: (world) => world.expireTokenIn(USUAL.afterMs) };
 const REFUSED: Situation = { ...USUAL, afterMs: 0, forMs: 1_000 };
 
+/** More than all handles write after the trouble. */
+const LOST_REVISIONS = 100;
+
 const replaceToken: Step = (world) => (world.token = world.validToken);
 
 const passDays: Step = async ({ time, server: { member } }, programs) => {
@@ -85,6 +88,17 @@ export const SITUATIONS = {
       await Promise.all(programs.map((program) => program.makeProgress()));
       await world.time.sleep(2_500); // until the caches of those calls have expired
       world.crash();
+    },
+    end: ({ server }) => server.restore(),
+  },
+  /** The store comes back with nothing but its users, and stays below the revision that the handles know. */
+  dataLost: {
+    ...DOWN,
+    forMs: 5_000,
+    outage: "brief",
+    beforeOpen: async ({ server, peer }) => {
+      await server.backUp(0);
+      for (let count = 0; count < LOST_REVISIONS; count++) await peer.kv.put("filler", "");
     },
     end: ({ server }) => server.restore(),
   },

@@ -47,6 +47,7 @@ const WATCH: Cells = {
   nextTokenLate: "refused",
   badValue: CONTINUES,
   callbackThrows: null,
+  dataLost: CONTINUES,
   closedWhileDown: "closed",
   daysPass: CONTINUES,
 };
@@ -55,13 +56,14 @@ const WATCH: Cells = {
 const WAIT: Cells = { ...WATCH, deadlineWhileDown: "unavailable" };
 
 /** It keeps its place while its lease can be renewed. A restart gives every lease a new TTL. */
-const QUEUED: Cells = { ...WAIT, responsesLost: CONTINUES, cutOff: "waits, then on from a new place", badValue: null };
+const QUEUED: Cells = { ...WAIT, responsesLost: CONTINUES, cutOff: "waits, then on from a new place", badValue: null, dataLost: null };
 
 /** Background work throws a refusal before its first success. Later, it keeps trying. */
 const COPY: Cells = {
   ...WATCH,
   ...inOutages("stale, then on"),
   briefRestart: "stale, then on",
+  dataLost: "stale, then on",
   tokenExpires: "stale",
   nextTokenInTime: "on",
   nextTokenLate: "stale, then on",
@@ -77,6 +79,7 @@ const REGISTRATION: Cells = {
   ...OPENED_BY_CALL,
   ...inOutages("on"),
   briefRestart: "on",
+  dataLost: "on",
   tokenExpires: "on, then out of service",
   nextTokenLate: "on",
 };
@@ -87,6 +90,7 @@ const HOLD: Cells = {
   ...inOutages("signal"),
   responsesLost: CONTINUES,
   briefRestart: "on",
+  dataLost: "on, then signal",
   tokenExpires: "signal",
   nextTokenInTime: "on",
   nextTokenLate: "signal",
@@ -94,7 +98,15 @@ const HOLD: Cells = {
   daysPass: "on",
 };
 
-const LEADER: Cells = { ...WATCH, responsesLost: CONTINUES, briefRestart: "on", nextTokenInTime: "on", badValue: null, daysPass: "on" };
+const LEADER: Cells = {
+  ...WATCH,
+  responsesLost: CONTINUES,
+  briefRestart: "on",
+  dataLost: "on",
+  nextTokenInTime: "on",
+  badValue: null,
+  daysPass: "on",
+};
 
 /** Each call fails by itself. A restart of a few seconds fails none. */
 const CALL: Cells = {
@@ -104,6 +116,7 @@ const CALL: Cells = {
   nextTokenInTime: "on",
   nextTokenLate: "refused, then on",
   badValue: null,
+  dataLost: null,
   closedWhileDown: null,
   daysPass: "on",
 };
@@ -146,7 +159,11 @@ export const TABLE: readonly Row[] = [
   row("consume", watches.consume, "Queue consumeMessages", WATCH),
   row("consume with a condition", watches.consumeWithCondition, "", WATCH),
   // After a longer outage, the visibility timeout decides whether the message is delivered again.
-  row("consume during a message", watches.busyConsumer, "Delivery QueueMessage", LEADER, { ...inOutages(null), responsesLost: null }),
+  row("consume during a message", watches.busyConsumer, "Delivery QueueMessage", LEADER, {
+    ...inOutages(null),
+    responsesLost: null,
+    dataLost: null,
+  }),
 
   row("whenSize", watches.whenSize, "whenGroup whenSize whenEmpty whenGone", WAIT),
   row("whenRolledOut", watches.whenRolledOut, "whenRolledOut", WAIT),

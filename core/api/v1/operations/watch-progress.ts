@@ -17,8 +17,14 @@ export class WatchProgress {
     this.#store = member.store;
     this.#onCaughtUp = onCaughtUp;
     // A watch uses only these parts of its member.
-    const observed: Pick<StoreView, "auth" | "watch"> = { auth: member.store.auth, watch: (options) => this.#open(options) };
-    this.watching = { member, store: store.through({ store: observed } as Member) };
+    const observed: Pick<StoreView, "auth" | "watch" | "revision"> = {
+      auth: member.store.auth,
+      watch: (options) => this.#open(options),
+      get revision() {
+        return member.store.revision;
+      },
+    };
+    this.watching = { member, store: store.through({ store: observed, readBarrier: () => member.readBarrier() } as Member) };
   }
 
   /** The revision up to which all events have been sent; undefined while there are more to read or send. */

@@ -8,7 +8,7 @@ import { eventBytes } from "../../../store/watch/record-events.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { readOf } from "../../../recipes/requests.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import type { MemberStore } from "../../member-store.ts";
+import { type MemberStore, checkRevisionExists } from "../../member-store.ts";
 import { flagParam, optionalBytesParam, waitParam } from "../framework/fields.ts";
 import { LazyList, longJson } from "../framework/long-json.ts";
 import { type Call, operation } from "../framework/operation.ts";
@@ -36,7 +36,7 @@ const openOut = z.object({
   heartbeatMs: z.int().optional().describe("With `wait`: the interval of comments."),
 });
 const resetOut = z.object({
-  compactRevision: z.int().describe("Earlier history has been compacted."),
+  compactRevision: z.int().describe("Earlier history has been compacted. If it is below `after`, the store has lost its data."),
   revision: z.int().describe("The stream continues after this revision. Read the state as of it."),
 });
 
@@ -173,6 +173,8 @@ async function yieldIfBehind(call: WatchCall, after: number | undefined): Promis
 async function poll(call: WatchCall): Promise<ApiReply> {
   const after = lastEventId(call.request) ?? call.query.after ?? call.member.store.revision;
   await yieldIfBehind(call, after);
+  // The watch checks this too, but a short wait could end first.
+  if (after > call.member.store.revision) await checkRevisionExists(call.member, after, call.signal);
   // A poll without `wait` must still see everything written before the request.
   const queued = call.member.store.untilEventsQueued?.();
   if (queued !== undefined) await queued;

@@ -101,7 +101,10 @@ async function page(call: StreamCall): Promise<ApiReply> {
   const read = (from: number) => readPage(call, name, { ...options, after: from });
   const after = lastEventId(request) ?? query.after ?? (await readEvents(context, name, { limit: 1, signal })).revision;
   let found = await read(after);
-  let reset = await hasGap(call, name, after, found);
+  // The store has lost its data, so the numbers of events have begun again.
+  const hasLostData = after > found.revision;
+  if (hasLostData) found = await read(0);
+  let reset = hasLostData || (await hasGap(call, name, after, found));
   if (found.last === undefined && !reset && query.wait !== undefined) {
     const from = found.revision;
     const next = await within(services, query.wait, signal, async (until) => {
