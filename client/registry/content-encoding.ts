@@ -8,15 +8,28 @@ export function resetAcceptEncoding(headers: Headers): void {
 /** Returns a response whose headers describe its body. @param sent the headers of the request */
 export function withDecodedHeaders(response: Response, sent: Headers): Response {
   const { status, statusText, url, redirected } = response;
-  const encoding = response.headers.get("content-encoding");
-  // A response without a URL comes straight from a handler, so nothing has decoded it.
-  if (encoding === null || url === "" || !decodedEncodings(sent).includes(encoding.toLowerCase())) return response;
+  if (!wasDecoded(response, sent)) return response;
   const headers = new Headers(response.headers);
   headers.delete("content-encoding");
   headers.delete("content-length");
   const hasBody = ![204, 205, 304].includes(status);
   const decoded = new Response(hasBody ? response.body : null, { status, statusText, headers });
   return Object.defineProperties(decoded, { url: { value: url }, redirected: { value: redirected } });
+}
+
+/** Whether `fetch` has decompressed the body of this response. @param sent the headers of the request */
+export function wasDecoded({ url, headers }: Response, sent: Headers): boolean {
+  const encoding = headers.get("content-encoding");
+  // A response without a URL comes straight from a handler, so nothing has decoded it.
+  return encoding !== null && url !== "" && decodedEncodings(sent).includes(encoding.toLowerCase());
+}
+
+/** Makes the headers of a compressed response fit its decompressed body. A strong ETag would promise the same bytes. */
+export function describeDecoded(headers: Headers): void {
+  headers.delete("content-encoding");
+  headers.delete("content-length");
+  const tag = headers.get("etag");
+  if (tag?.startsWith('"')) headers.set("etag", `W/${tag}`);
 }
 
 /** A response does not show whether it was decoded, and the runtimes differ. */

@@ -39,13 +39,16 @@ export async function prepareRequest(
   const headers = new Headers(request.headers);
   // In a forwarded request, these describe the previous connection.
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
-  resetAcceptEncoding(headers);
   const url = new URL(request.url);
   if (options.gateway) forwardHeaders(headers, url.origin === NO_ORIGIN ? undefined : url, options.gateway);
+  else resetAcceptEncoding(headers);
+  // Other servers drop the body of such a request. workerd keeps it, but its `fetch` fails, which would count against the instance.
+  const dropsBody = options.gateway !== undefined && forbidsBody(method);
+  if (dropsBody) headers.delete("content-length");
   const signal = given.signal ?? (isUrl ? undefined : input.signal);
   const isLarge = (statedLength(headers) ?? 0) > BUFFERED_BYTES_MAX;
   // Firefox has no `body` on a request.
-  const upload = request.body ? new Upload(request.body, signal, isLarge) : undefined;
+  const upload = !dropsBody && request.body ? new Upload(request.body, signal, isLarge) : undefined;
   // A read may go to two instances at once.
   const bytesMax = !isSafe && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
   const body = forbidsBody(method) && upload === undefined ? null : await (upload?.buffer(bytesMax) ?? request.arrayBuffer());

@@ -4,7 +4,9 @@ import { sendOnce } from "../transport/send-once.ts";
 import type { DeliveryOptions } from "./balancer/delivery.ts";
 import type { Targets } from "./balancer/targets.ts";
 import { withDecodedHeaders } from "./content-encoding.ts";
-import { publicResponse } from "./gateway/responses.ts";
+import type { Route } from "./gateway/location.ts";
+import { headersForFetch, publicResponseOfFetch } from "./gateway/through-fetch.ts";
+import { canForwardThroughNode, forwardThroughNode } from "./gateway/through-node.ts";
 import { type PreparedRequest, type SendOptions, resolveUrl, statedLength } from "./service-request.ts";
 import { dropUnreadCopy, withLength } from "./upload-runtimes.ts";
 
@@ -15,19 +17,21 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
     const sentUrl = resolveUrl(target.url, request.url);
     const custom = options.custom ?? host.fetchFor?.(sentUrl);
     const isCustom = custom !== undefined;
-    // A custom function may clone the request, and read the copies one after the other.
-    const dropsCopy = options.gateway !== undefined && !isCustom;
-    const init = { ...request.init, ...streamedBody(request, dropsCopy), signal: signal ?? null };
-    let response: Response;
+    const fetchWith = (sent: Headers, dropsCopy: boolean): Response | Promise<Response> => {
+      const init = { ...request.init, headers: sent, ...streamedBody(request, dropsCopy), signal: signal ?? null };
+      return sendOnce((once) => (custom ?? fetch)(sentUrl, once), init, { isCustom, needsLength: true });
+    };
     try {
-      response = await sendOnce((once) => (custom ?? fetch)(sentUrl, once), init, { isCustom, needsLength: true });
+      if (options.gateway === undefined) return withDecodedHeaders(await fetchWith(headers, false), headers);
+      const route: Route = { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all };
+      if (!isCustom && canForwardThroughNode(request)) return await forwardThroughNode(request, route, signal);
+      const sent = headersForFetch(headers, isCustom);
+      // A custom function may clone the request, and read the copies one after the other.
+      return publicResponseOfFetch(await fetchWith(sent, !isCustom), route, sent, isCustom);
     } catch (error) {
       request.upload?.stopAttempt(error);
       throw request.upload?.failure?.error ?? error;
     }
-    const decoded = withDecodedHeaders(response, headers);
-    if (options.gateway === undefined) return decoded;
-    return publicResponse(decoded, { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all });
   };
 }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
 import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { haproxyVersion } from "../../bench/gateway/haproxy.ts";
 import { connect } from "../../client/all.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { RUNTIME_NAMES, type RuntimeName, runtime } from "../helpers/runtimes.ts";
@@ -17,6 +18,8 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { testFailedWrites } from "./gateway/failed-writes.ts";
 import { testForwarding } from "./gateway/forwarding.ts";
+import { KNOWN_DIFFERENCES } from "./gateway/known-differences.ts";
+import { type Comparison, startComparison } from "./gateway/transparency.ts";
 
 const BODY = "x".repeat(5_000);
 const COMPRESSED = { gzip: gzipSync(BODY), br: brotliCompressSync(BODY), deflate: deflateSync(BODY), zstd: zstdCompressSync(BODY) };
@@ -37,14 +40,26 @@ const instance = createServer((request, response) => {
   else response.end(`instance ${url}`);
 });
 
+/** Whether Bun states the length of a response depends on how quickly that arrives. */
+const COMPARED: Readonly<Record<RuntimeName | "workerd", readonly (keyof typeof KNOWN_DIFFERENCES)[]>> = {
+  node: ["node", "node with fetch"],
+  deno: ["deno"],
+  bun: [],
+  workerd: ["workerd"],
+};
+
+const hasHaproxy = haproxyVersion() !== undefined;
 let store: ServerProcess;
+let comparison: Comparison | undefined;
 beforeAll(async () => {
   store = await startQuorate();
+  if (hasHaproxy) comparison = await startComparison(store.url);
   await once(instance.listen(0, "127.0.0.1"), "listening");
   await connect(store.url).services.announce("orders", "one", { address: "127.0.0.1", port: (instance.address() as AddressInfo).port });
 });
 afterAll(async () => {
   instance.close().closeAllConnections();
+  await comparison?.stop();
   await store.stop();
 });
 
@@ -66,6 +81,15 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
 
     testFailedWrites(name, () => ({ gateway: gateway.url, store: store.url }));
     testForwarding(name, () => ({ gateway: gateway.url, store: store.url }));
+
+    test.skipIf(!hasHaproxy).each(COMPARED[name])(
+      "%s differs from HAProxy only as the manual says (skipped without haproxy)",
+      async (variant) => {
+        const { defaults, cases } = KNOWN_DIFFERENCES[variant];
+        const service = variant === name ? "compared" : "compared-with-fetch";
+        expect(await comparison!.differencesOf(gateway.url, service, defaults)).toEqual(cases);
+      },
+    );
 
     test.each(Object.keys(COMPRESSED))("a response in %s can be read", async (encoding) => {
       const direct = { "x-direct": "1" };

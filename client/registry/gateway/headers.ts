@@ -31,13 +31,10 @@ export function forwardHeaders(headers: Headers, called: URL | undefined, { trus
   if (clientAddress) headers.append("x-forwarded-for", clientAddress);
 }
 
-/** Copies the headers of an instance's response, except those of its connection. */
-export function endToEndHeaders(received: Headers): Headers {
-  const options = (received.get("connection") ?? "").toLowerCase().split(/\s*,\s*/);
-  const isHopByHop = (name: string): boolean => HOP_BY_HOP.test(name) || name === "upgrade" || options.includes(name);
-  const headers = new Headers(received);
-  deleteMatching(headers, { test: isHopByHop });
-  return headers;
+/** Removes the headers of an instance's response that describe its connection. */
+export function removeHopByHop(headers: Headers): void {
+  const options = (headers.get("connection") ?? "").toLowerCase().split(/\s*,\s*/);
+  deleteMatching(headers, { test: (name) => HOP_BY_HOP.test(name) || name === "upgrade" || options.includes(name) });
 }
 
 function deleteMatching(headers: Headers, pattern: Pick<RegExp, "test">): void {

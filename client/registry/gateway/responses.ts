@@ -1,22 +1,8 @@
-/** What the callers of a gateway get. */
+/** The responses that a gateway gives by itself. */
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Host } from "../../../core/recipes/client-port.ts";
 import { isPrerenderInterrupt } from "../../transport/uncached.ts";
-import { asksForWebSocket, endToEndHeaders } from "./headers.ts";
-import { type Route, publicLocation } from "./location.ts";
-
-/** Copies the response of an instance for the caller. Middleware can change the copy's headers. */
-export function publicResponse(response: Response, route: Route): Response {
-  const { status, statusText } = response;
-  if (status === 101) return response; // a copy would lose the WebSocket
-  const headers = endToEndHeaders(response.headers);
-  for (const name of ["location", "content-location"]) {
-    const location = headers.get(name);
-    if (location !== null) headers.set(name, publicLocation(location, route));
-  }
-  const hasBody = ![204, 205, 304].includes(status);
-  return new Response(hasBody ? response.body : null, { status, statusText, headers });
-}
+import { asksForWebSocket } from "./headers.ts";
 
 /**
  * Answers a call that has failed. Only the log has the error, because it may name private addresses.

@@ -10,7 +10,8 @@ import { send } from "./senders.ts";
 export default new Hono<{ Bindings: { STORE: string } }>().all("*", async (c) => {
   if (c.req.path === "/send") return c.text(await send(c.env.STORE, await c.req.json()));
   const service = c.req.header("x-service");
-  if (service !== undefined) return serviceFetch(connect(c.env.STORE), service, { gateway: true, zone: "near" })(c.req.raw);
+  const custom = service?.endsWith("-with-fetch") && { fetch: (url: string, init: RequestInit) => fetch(url, init) };
+  if (service !== undefined) return serviceFetch(connect(c.env.STORE), service, { gateway: true, zone: "near", ...custom })(c.req.raw);
   const customFetch = serviceFetch(connect(c.env.STORE), "orders");
   if (c.req.header("x-direct") !== undefined) return customFetch(c.req.raw);
   return proxy(c.req.url, { raw: c.req.raw, redirect: "manual", customFetch });

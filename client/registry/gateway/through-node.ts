@@ -1,0 +1,42 @@
+/** Forwards a request with `node:http`, which leaves headers and bodies as they are. */
+import { type Outgoing, exchange } from "../../transport/node/exchange.ts";
+import { mayBypassFetch } from "../../transport/node/untouched-fetch.ts";
+import { type PreparedRequest, statedLength } from "../service-request.ts";
+import { withReadableText } from "./compressed-text.ts";
+import type { Route } from "./location.ts";
+import { allowsBody, publicResponse } from "./public-response.ts";
+
+/** Any other option, such as `dispatcher`, is meant for `fetch`. */
+const KNOWN_OPTIONS: ReadonlySet<string> = new Set(["method", "headers", "body", "redirect", "signal", "duplex"]);
+
+/** Whether `forwardThroughNode` may send this request now. */
+export function canForwardThroughNode({ init }: PreparedRequest): boolean {
+  return init.redirect === "manual" && Object.keys(init).every((name) => KNOWN_OPTIONS.has(name)) && mayBypassFetch();
+}
+
+/** Makes one attempt. @throws what `fetch` would throw */
+export async function forwardThroughNode(request: PreparedRequest, route: Route, signal: AbortSignal | undefined): Promise<Response> {
+  const { method = "GET" } = request.init;
+  const { message, body: received } = await exchange(new URL(route.sentUrl), { method, ...contentOf(request), signal });
+  const { statusCode: status, statusMessage: statusText, rawHeaders } = message;
+  try {
+    const headers = new Headers();
+    for (let at = 0; at < rawHeaders.length; at += 2) headers.append(rawHeaders[at]!, rawHeaders[at + 1]!);
+    const hasBody = method !== "HEAD" && allowsBody(status);
+    // A stream costs more than the rest of a small response.
+    const body = hasBody ? (received.arrived() ?? received.stream()) : null;
+    const response = publicResponse({ status, statusText, headers, body }, route);
+    return hasBody && headers.has("content-encoding") ? withReadableText(response) : response;
+  } catch (error) {
+    received.close(); // `Response` refuses a status above 599
+    throw error;
+  }
+}
+
+function contentOf({ init, upload }: PreparedRequest): Pick<Outgoing, "headers" | "body"> {
+  const headers = Object.fromEntries(init.headers);
+  if (upload === undefined) return { headers, body: init.body ? new Uint8Array(init.body as ArrayBuffer) : undefined };
+  const length = statedLength(init.headers);
+  if (length === undefined) delete headers["content-length"];
+  return { headers, body: upload.open(length) };
+}

@@ -1,0 +1,91 @@
+/** What a program sees of a response that a gateway forwards with `node:http`. test/runtimes/gateway.test.ts checks what its caller gets. */
+import { once } from "node:events";
+import type { RequestListener, ServerResponse } from "node:http";
+import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { getRequestListener } from "@hono/node-server";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { connect } from "../../client/all.ts";
+import { serveForTest } from "../helpers/http-server.ts";
+import { startQuorate } from "../helpers/start-quorate.ts";
+import type { ServerProcess } from "../helpers/start-server.ts";
+
+const JSON_TEXT = JSON.stringify({ name: "thé".repeat(100) });
+const GZIPPED = gzipSync(JSON_TEXT);
+
+let store: ServerProcess;
+beforeAll(async () => void (store = await startQuorate()));
+afterAll(() => store.stop());
+
+/** Forwards a request to a new instance. */
+async function forward(instance: RequestListener, init?: RequestInit): Promise<Response> {
+  const [{ services }, name, { url }] = [connect(store.url), crypto.randomUUID(), await serveForTest(instance)];
+  await services.announce(name, "one", { url });
+  const request = new Request("http://shop.test/", { headers: { "accept-encoding": "gzip" } });
+  return services.fetch(name, { gateway: true })(request, init);
+}
+
+const compressed = (encoding: string, body: Buffer): Promise<Response> =>
+  forward((_, response) => response.writeHead(200, { "content-encoding": encoding, "content-length": body.length, etag: '"1"' }).end(body));
+
+test("a request with an option of fetch is sent by fetch", async () => {
+  const response = await forward(({ headers }, sent) => sent.end(headers.pragma), { cache: "reload" });
+  expect(await response.text()).toBe("no-cache");
+});
+
+test("a body gets its real length, whatever the header says", async () => {
+  const init = { method: "POST", body: "abc", headers: { "content-length": "1" } };
+  const response = await forward((request, sent) => request.pipe(sent), init);
+  expect(await response.text()).toBe("abc");
+});
+
+test("a status that Response refuses becomes 502, and frees the connection", async () => {
+  let closed!: Promise<unknown>;
+  const instance: RequestListener = (_, sent) => {
+    closed = once(sent, "close");
+    sent.writeHead(600).write("a");
+  };
+  expect((await forward(instance, { method: "POST" })).status).toBe(502);
+  await closed;
+});
+
+test("a download that is not read is not kept in memory", async () => {
+  const [chunk, count] = [Buffer.alloc(1 << 20), 64];
+  let sent!: ServerResponse;
+  const response = await forward((_, one) => {
+    sent = one;
+    for (let at = 0; at < count; at++) sent.write(chunk);
+    sent.end();
+  });
+  // Each of these lets the event loop read from the connection.
+  for (let turn = 0; turn < 500; turn++) await new Promise(setImmediate);
+  expect(sent.writableFinished).toBe(false);
+  expect((await response.arrayBuffer()).byteLength).toBe(count * chunk.length);
+});
+
+describe.each(["Node", "@hono/node-server"])("with the Response of %s, a compressed response", (owner) => {
+  // It replaces the global classes for good, so these tests come last.
+  beforeAll(() => void (owner !== "Node" && getRequestListener(() => new Response())));
+
+  test.each([
+    ["gzip", GZIPPED],
+    ["br", brotliCompressSync(JSON_TEXT)],
+    ["zstd", zstdCompressSync(JSON_TEXT)],
+    ["deflate", deflateSync(JSON_TEXT)],
+    ["deflate", deflateRawSync(JSON_TEXT)],
+    ["gzip, BR", brotliCompressSync(GZIPPED)],
+  ])("in %s can be read as text", async (encoding, body) => {
+    expect(await (await compressed(encoding, body)).text()).toBe(JSON_TEXT);
+  });
+
+  test("has headers that fit its content once that is read", async () => {
+    const response = await compressed("gzip", GZIPPED);
+    const { headers } = new Response(JSON.stringify(await response.json()), response);
+    expect(["content-encoding", "content-length", "etag"].map((name) => headers.get(name))).toEqual([null, null, 'W/"1"']);
+  });
+
+  test("stays compressed if only its clone is read", async () => {
+    const response = await compressed("gzip", GZIPPED);
+    expect(await response.clone().text()).toBe(JSON_TEXT);
+    expect([response.headers.get("content-encoding"), Buffer.from(await response.arrayBuffer())]).toEqual(["gzip", GZIPPED]);
+  });
+});
