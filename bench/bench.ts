@@ -23,6 +23,7 @@ import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { distantMembers } from "./workloads/distant-members.ts";
 import { production } from "./workloads/production.ts";
+import { firstCall } from "./workloads/first-call.ts";
 import { fleet } from "./workloads/fleet.ts";
 import { gateway } from "./workloads/gateway.ts";
 import { jobs } from "./workloads/jobs.ts";
@@ -75,6 +76,7 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     "processor time is read from /proc, so the production path is skipped",
     () => production(runOptions),
   ),
+  "first-call": () => firstCall(runOptions),
   "locked-update": () => lockedUpdate(runOptions),
   jobs: ifPresent(
     () => process.platform === "linux",

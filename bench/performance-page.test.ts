@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { HEADLINES, headlineBars } from "./headlines.ts";
-import { withFigures } from "./performance-page.ts";
+import { completed, withFigures } from "./performance-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { NamedRow, Run } from "./row.ts";
 
@@ -54,6 +54,13 @@ test("a new run replaces the figures and the setup", () => {
   expect(page).toContain("| Command | `npm run bench -- put --rounds 3 --seconds 5` |");
   expect(page).toContain("| **900** | 100 |");
   expect(page).not.toMatch(/250|--seconds 2/);
+});
+
+test("a run keeps the other workloads of an earlier one only if it has the same setup", () => {
+  const [earlier, run] = [runOf(row("put", 1), row("one", 2)), runOf(row("put", 3))];
+  expect(completed(run, earlier)).toMatchObject({ command: "put one", rows: [row("put", 3), row("one", 2)] });
+  expect(() => completed({ ...run, machine: "8 cores" }, earlier)).toThrow("8 cores");
+  expect(completed({ ...earlier, machine: "8 cores" }, earlier).machine).toBe("8 cores");
 });
 
 const of = (workload: string, measure: string, ours: number, others = {}): NamedRow => ({ ...row("any", ours, measure), workload, others });

@@ -1,7 +1,7 @@
 /**
  * Writes the figures of a run into the pages on performance, their chart and the README: `npm run docs:performance -- FILE`, with a file that
- * `npm run bench -- --json FILE` has written. The run must have all workloads of the pages, so that all figures are of the same code.
- * It is kept in bench/results.json. Each generated part follows a comment that says what it contains.
+ * `npm run bench -- --json FILE` has written. The figures are kept in bench/results.json, which provides those of the workloads that the
+ * run lacks. Each generated part follows a comment that says what it contains.
  */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -34,6 +34,21 @@ export function withFigures(page: string, run: Run): string {
   return page.replaceAll(GENERATED, (_, comment: string, contents: string) => `${comment}${tableOf(contents, run)}\n`);
 }
 
+/**
+ * Completes a run with the other workloads of an earlier one.
+ * @throws Error if that needs figures from another setup, because the pages state only one
+ */
+export function completed(run: Run, earlier: Run): Run {
+  const measured = new Set(run.rows.map(({ name }) => name));
+  const kept = earlier.rows.filter(({ name }) => !measured.has(name));
+  if (kept.length === 0) return run;
+  const setupOf = (one: Run): string => JSON.stringify([one.machine, one.versions, one.rounds, one.seconds]);
+  if (setupOf(run) !== setupOf(earlier))
+    throw new Error(`a run with only some workloads needs the setup ${setupOf(earlier)}, but has ${setupOf(run)}`);
+  const rows = [...run.rows, ...kept];
+  return { ...run, command: [...new Set(rows.map(({ name }) => name))].join(" "), rows };
+}
+
 function tableOf(contents: string, run: Run): string {
   if (contents === "headlines") return headlineTable(README_HEADLINES, run);
   if (contents === "setup") return setupTable(run);
@@ -61,7 +76,8 @@ function setupTable({ command, machine, versions, rounds, seconds }: Run): strin
 if (import.meta.main) {
   const { positionals } = scriptArguments(import.meta.filename, { allowPositionals: true });
   if (positionals.length !== 1) throw new Error("expected one file, written by: npm run bench -- --json FILE");
-  const run = JSON.parse(readFileSync(positionals[0]!, "utf8")) as Run;
+  const read = (path: string): Run => JSON.parse(readFileSync(path, "utf8")) as Run;
+  const run = completed(read(positionals[0]!), read(RESULTS));
   const pages = PAGES.map((path) => [path, withFigures(readFileSync(path, "utf8"), run)] as const);
   writeFileSync(CHART, ratioChart(headlineBars(HEADLINES, run)));
   writeFileSync(RESULTS, `${JSON.stringify(run, null, 2)}\n`);

@@ -52,6 +52,9 @@ export function packageProblem(name: keyof Packages): string | undefined {
   return packageVersion(name) === undefined ? `${name} could not be installed (run npm ci in bench/peers to see why)` : undefined;
 }
 
+/** The URL of a package, for a program in another folder. */
+export const packageUrl = (name: keyof Packages): string => import.meta.resolve(name);
+
 /** Imports a package for which `packageProblem` has reported nothing. */
 export function importPackage<Name extends keyof Packages>(name: Name): Promise<Packages[Name]> {
   return import(name) as Promise<Packages[Name]>;
