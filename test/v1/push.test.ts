@@ -166,8 +166,8 @@ describe("a target", () => {
     await declare({ rate: { limit: 2, per: "10s" } });
     for (const body of "abcd") await enqueue(body);
     await runDue();
-    expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(10_000, -2);
-    member.advance(9_000);
+    expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(11_000, -2);
+    member.advance(10_000);
     await runDue(new PushJob(services));
     expect(bodies().toSorted()).toEqual([..."ab"]);
     member.advance(1_100);

@@ -9,7 +9,7 @@ test.each([
   { limit: 10, perMs: 8_000 },
   { limit: 7, perMs: 1_001 },
   { limit: 500, perMs: 60_000 },
-])("at most $limit start in any $perMs ms, and a backlog uses nearly all of that", (rate) => {
+])("at most $limit start in any $perMs ms, also if some are delayed on their way, and a backlog uses most of that", (rate) => {
   const prng = new Xoshiro128(rate.limit, "rate window");
   const times: number[] = [];
   let starts: Starts[] = [];
@@ -24,11 +24,12 @@ test.each([
     const count = Math.min(free, 1 + (prng.u32() % 3));
     starts = withStarts(rate, recent, nowMs, count);
     times.push(...Array<number>(count).fill(nowMs));
-    expect(starts.length).toBeLessThanOrEqual(65);
+    expect(starts.length).toBeLessThanOrEqual(72);
     nowMs += prng.u32() % Math.ceil(rate.perMs / rate.limit);
   }
-  expect(times.filter((atMs, index) => (times[index + rate.limit] ?? Infinity) - atMs < rate.perMs)).toEqual([]);
-  expect(times.length).toBeGreaterThan(0.95 * periods * rate.limit);
+  const delayMs = Math.min(Math.floor(rate.perMs / 10), 1_000);
+  expect(times.filter((atMs, index) => (times[index + rate.limit] ?? Infinity) - (atMs + delayMs) < rate.perMs)).toEqual([]);
+  expect(times.length).toBeGreaterThan(0.88 * periods * rate.limit);
 });
 
 test.each<[string, Record<string, unknown> | undefined, number]>([

@@ -14,18 +14,26 @@ export type Starts = readonly [atMs: number, count: number];
 /** Number of parts of a period. An attempt counts for at most one part longer than necessary. */
 const PARTS = 64;
 
+const MARGIN_MS_MAX = 1_000;
+
+/**
+ * How long a start counts. The first requests of a burst may have to open connections, or wait for a cold start. Without a margin, the
+ * next burst would then arrive less than a period after them.
+ */
+const countsForMs = ({ perMs }: TargetRate): number => perMs + Math.min(Math.floor(perMs / 10), MARGIN_MS_MAX);
+
 /** The starts that still count. @param stored the state, which may be from an earlier release or written by hand */
 export function recentStarts(rate: TargetRate, stored: Readonly<Record<string, unknown>> | undefined, nowMs: number): Starts[] {
   const listed = stored?.["starts"];
   if (!Array.isArray(listed)) return startsInBucket(rate, stored?.["tat"], nowMs);
   // A time far ahead comes from a wrong clock, and must not block the target until then.
-  return listed.filter(isStarts).filter(([atMs]) => Math.abs(nowMs - atMs) < rate.perMs);
+  return listed.filter(isStarts).filter(([atMs]) => Math.abs(nowMs - atMs) < countsForMs(rate));
 }
 
 /** How many attempts may start now. If none, `retryAtMs` is when the oldest ones stop counting. */
-export function roomIn({ limit, perMs }: TargetRate, recent: readonly Starts[]): { readonly free: number; readonly retryAtMs: number } {
+export function roomIn(rate: TargetRate, recent: readonly Starts[]): { readonly free: number; readonly retryAtMs: number } {
   const used = recent.reduce((sum, [, count]) => sum + count, 0);
-  return { free: Math.max(0, limit - used), retryAtMs: Math.min(...recent.map(([atMs]) => atMs)) + perMs };
+  return { free: Math.max(0, rate.limit - used), retryAtMs: Math.min(...recent.map(([atMs]) => atMs)) + countsForMs(rate) };
 }
 
 /** Returns the list with further starts. */
