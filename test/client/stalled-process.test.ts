@@ -42,7 +42,10 @@ function stallingClient(responseMs: number): { readonly q: FullClient; readonly 
     q: overlay(q, { host: overlay(q.host, { monotonicMs, sleep }), store: overlay(direct, { call }) }),
     stall(ms) {
       stalledMs += ms;
-      for (const [fire, dueMs] of timers) if (dueMs <= monotonicMs()) fire();
+      for (const [fire, dueMs] of timers) {
+        if (dueMs <= monotonicMs()) fire();
+        else void q.host.sleep(dueMs - monotonicMs()).then(fire);
+      }
     },
   };
 }
