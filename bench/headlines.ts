@@ -45,7 +45,7 @@ export const HEADLINES: readonly Headline[] = [
   { title: "Locked update, members 50 ms apart", workload: "distant members, locked update", measure: "ms at the leader", peers: ["etcd"] },
 ];
 
-/** The table of the README: a read, the locked update that it shows, and the workload in which etcd is faster. */
+/** The table of the README: a read, the locked update that it shows, and clients that cannot batch their calls. */
 export const README_HEADLINES: readonly Headline[] = [READ, LOCKED_UPDATE, SEPARATE_CLIENTS];
 
 /** The table and its caption. @throws Error if the run lacks a figure */
