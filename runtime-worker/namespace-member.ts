@@ -52,7 +52,7 @@ const MIN_LEASE_TTL_SECONDS = 2;
 const BACKUP_TICK_MS = 500;
 /** Minimum interval of the maintenance that follows requests. */
 const MAINTENANCE_MS = 1_000;
-/** How long requests and streams wait at most before the object checks that it is still the current instance. Each check reads a row. */
+/** How long requests and streams wait at most before the object checks that it is still the current instance. Each check reads two rows. */
 const CURRENT_CHECK_MS = 5_000;
 /** Revisions per automatic compaction. Each one writes two rows, however little it frees. */
 const COMPACTION_REVISIONS = { min: 100, max: 1_000 };
