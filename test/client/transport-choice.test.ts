@@ -42,7 +42,7 @@ test.each<[string, () => unknown]>([
   ["a wrapper of fetch", () => vi.stubGlobal("fetch", (url: string, init: RequestInit) => original(url, init))],
   [
     "a wrapper that shows the source of fetch",
-    () => vi.stubGlobal("fetch", Object.assign(original.bind(null), { toString: () => `${original}` })),
+    () => vi.stubGlobal("fetch", Object.assign(original.bind(null), { toString: () => original.toString() })),
   ],
   ["a proxy of fetch", () => vi.stubGlobal("fetch", new Proxy(original, {}))],
   ["a spy on fetch", () => vi.spyOn(globalThis, "fetch")],
