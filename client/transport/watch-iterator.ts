@@ -142,7 +142,7 @@ class ReconnectingWatch {
    */
   async #checkRevision(memberRevision: number, signal: AbortSignal): Promise<void> {
     const known = this.#nextRevision - 1;
-    if (memberRevision >= known) return;
+    if (memberRevision >= known || this.#request.waitsForStart) return;
     const revision = await this.#watched.readRevision(signal);
     if (revision < known) throw errCompacted({ compactRevision: revision });
   }

@@ -44,6 +44,8 @@ export interface ReadOptions extends CallOptions {
 export interface WatchRequest extends KeyRange, CallOptions {
   /** The first revision to deliver, at least 1. */
   startRevision: number;
+  /** @internal With etcd's API: wait for a `startRevision` that is ahead of the store, instead of taking that for lost data. */
+  waitsForStart?: boolean;
   /** Omit the events of puts. */
   noPut?: boolean;
   /** Omit the events of deletions. */

@@ -194,6 +194,25 @@ test("replacing the credentials of an app, or all keys by an empty source, is an
   expect(await victim.keys()).toEqual({ a: "1" });
 });
 
+test("a source that has lost its data stops the mirror, and the destination keeps its keys", async () => {
+  const [source, dest] = [root.in("emptied"), root.in("survivor")];
+  for (const name of ["emptied", "survivor"]) await root.json("PUT", `/admin/namespaces/${name}`, {});
+  const mirror = startMirror(source, dest);
+  await untilCopied(source, dest);
+  await mirror.kill("SIGTERM");
+  // As if the source had been further ahead, and had had another key.
+  const path = "/v1/kv//quorate/mirror/";
+  const record = (await (await dest.fetch("GET", path)).json()) as { revision: number };
+  await dest.json("PUT", path, { ...record, revision: record.revision + 1_000 });
+  await dest.put("lost", "1");
+  const { code, stderr } = await startMirror(source, dest).ended;
+  expect([code === 0, stderr, await dest.keys()]).toMatchObject([
+    false,
+    expect.stringContaining("may have lost its data. The"),
+    { lost: "1" },
+  ]);
+});
+
 test.each(["--revoke", "--overlap=0s"])("a token that the destination has ended with %s stays invalid", async (flag) => {
   const name = flag.slice(2, 8);
   const [source, leaked] = [await app("create", `${name}-old`), await app("create", `${name}-new`)];

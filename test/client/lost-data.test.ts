@@ -5,7 +5,10 @@ import { edgeReplica } from "../../client/edge.ts";
 import { etcdWire } from "../../client/etcd.ts";
 import { v1Wire } from "../../client/wire/v1.ts";
 import type { Wire } from "../../client/wire/wire.ts";
+import { ascii } from "../../core/bytes/bytes.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
+import { oneKey } from "../../core/recipes/requests.ts";
+import { LatestSettings } from "../../runtime-node/cli/run/latest-settings.ts";
 import { scaled } from "../helpers/depth.ts";
 import { IDS } from "../helpers/lab-cluster.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -113,6 +116,28 @@ describe("after the store has lost its data", () => {
     const expected = { reset: true, events: [{ value: "new" }] };
     expect(await q.topic("t", text).read({ after })).toMatchObject({ ...expected, after: 0 });
     expect(await (await send(`${url}/v1/topics/t?after=${after}`, {})).json()).toMatchObject(expected);
+  });
+
+  test("the settings of quorate run follow, and with them the sources of quorate render", async () => {
+    const { q, fresh, signal, lose } = await replaceableStore();
+    await q.config("shop").set("BANNER", "old");
+    const settings = new LatestSettings(q, { namespaces: ["shop"], fileKeys: [], environment: {} }, signal, () => {});
+    const old = await settings.otherThan(undefined);
+    await fresh.config("shop").set("BANNER", "new");
+    lose();
+    expect((await settings.otherThan(old)).variables).toEqual({ BANNER: "new" });
+  });
+
+  test("a watch of etcd's API can wait for its start, as that of the CLI does", async () => {
+    const { q, signal } = await replaceableStore(etcdWire());
+    const startRevision = (await q.kv.put("a", "")) + 3;
+    let onFollowing = (): void => {};
+    const following = new Promise<void>((resolve) => (onFollowing = resolve));
+    const request = { ...oneKey(ascii("a")), startRevision, waitsForStart: true, signal, onFollowing };
+    const first = q.store.watch(request)[Symbol.asyncIterator]().next();
+    await Promise.race([following, first]);
+    for (const value of "123") await q.kv.put("a", value);
+    expect((await first).value).toMatchObject({ revision: startRevision });
   });
 
   test("a poll without a wait is refused", async () => {

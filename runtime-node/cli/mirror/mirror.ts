@@ -15,7 +15,7 @@ import { isJob } from "../../../core/api/v1/jobs/restored-jobs.ts";
 import { type Bytes, EMPTY, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import { isCompacted } from "../../../core/recipes/retry.ts";
+import { hasLostRevision, isCompacted } from "../../../core/recipes/retry.ts";
 import { deleteOp, keysUnder, oneKey, putOp } from "../../../core/recipes/requests.ts";
 import { type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../../core/store/command.ts";
 import type { WatchEvent } from "../../../core/store/watch/watcher.ts";
@@ -140,6 +140,10 @@ export class Mirror {
         return;
       } catch (error) {
         if (signal.aborted) return;
+        // The destination may be the only copy that is left, and comparing the keys would empty it.
+        if (hasLostRevision(error, this.progress.last?.revision ?? 0)) {
+          throw refused("the source is behind the revision that was mirrored, so it may have lost its data. The destination is unchanged");
+        }
         if (!isCompacted(error)) throw error; // compacted: the source no longer has the missed changes, so all keys are compared again
         record = null;
       }

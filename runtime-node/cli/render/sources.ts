@@ -86,12 +86,16 @@ export async function* followSources(
   const end = new AbortController();
   const over = AbortSignal.any([signal, end.signal]);
   let newest = 0;
+  let hasLostData = false;
   let failure: Error | undefined;
   let wake = (): void => {};
   const watch = async (source: Source, after: number): Promise<void> => {
+    let known = after;
     // Only the revisions matter, because all sources are read again together.
     for await (const { revision } of follow(context, rangeOf(source), { signal: over, onFollowing }, { kvs: [], revision: after })) {
-      newest = Math.max(newest, revision);
+      hasLostData ||= revision < known;
+      newest = revision < known ? revision : Math.max(newest, revision);
+      known = revision;
       wake();
     }
   };
@@ -105,12 +109,14 @@ export async function* followSources(
     for (const source of sources) void watch(source, seen.revision).catch(failed);
     while (!over.aborted) {
       yield seen;
-      while (newest <= seen.revision && failure === undefined && !over.aborted) await new Promise<void>((resolve) => (wake = resolve));
+      while (newest <= seen.revision && !hasLostData && failure === undefined && !over.aborted)
+        await new Promise<void>((resolve) => (wake = resolve));
       if (failure !== undefined) throw failure;
       for (let [last, delays] = [0, 0]; last < newest && delays < 10; delays++) {
         last = newest;
         await context.host.sleep(quietMs, over);
       }
+      hasLostData = false;
       seen = await readSources(context, sources, { signal: over, until: Infinity });
     }
   } catch (error) {

@@ -58,7 +58,8 @@ export class LatestSettings {
 
   /** Reads the configuration now, because watch events can lag. @throws the signal's reason, or the store's error */
   async refresh(signal: AbortSignal): Promise<void> {
-    this.#take(await readSources(this.#context, this.#sources, { signal, until: Infinity }));
+    const known = this.#revision;
+    this.#take(await readSources(this.#context, this.#sources, { signal, until: Infinity }), known);
   }
 
   close(): void {
@@ -67,10 +68,14 @@ export class LatestSettings {
 
   async #follow(): Promise<void> {
     const signal = this.#signal;
+    let known = 0;
     await keepTrying(this.#context.host, { signal, what: "the watch of the configuration" }, async (onSuccess) => {
       const onFollowing = (isFollowing: boolean): void => void (isFollowing && onSuccess());
       try {
-        for await (const seen of followSources(this.#context, this.#sources, { quietMs: QUIET_MS, signal, onFollowing })) this.#take(seen);
+        for await (const seen of followSources(this.#context, this.#sources, { quietMs: QUIET_MS, signal, onFollowing })) {
+          this.#take(seen, known);
+          known = seen.revision;
+        }
       } catch (error) {
         if (this.#current !== undefined) throw error;
         this.#failure = error as Error; // before the program has started, even an outage ends the command
@@ -79,8 +84,10 @@ export class LatestSettings {
     this.#wake();
   }
 
-  #take({ data, revision }: Snapshot): void {
-    if (revision < this.#revision) return;
+  /** @param known a revision from before the read began. A lower one shows that the store has lost its data */
+  #take({ data, revision }: Snapshot, known: number): void {
+    const isOvertaken = revision >= known && revision < this.#revision;
+    if (isOvertaken) return;
     this.#revision = revision;
     if (isEmpty(data)) this.#onEmpty?.();
     try {
