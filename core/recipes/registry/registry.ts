@@ -9,7 +9,7 @@
  *
  *     <prefix><id>     a JSON object, with `owner`: the hash of the secret, and `replaceable`: true if the owner gave none
  *     <prefix>.left    the last entry that left gracefully; written together with the deletion, to distinguish leaving from failing.
- *                      Only watchers of that event need it, so it ends with its lease
+ *                      Only watchers of that event need it, so it ends with its lease. It also tells of the removal of expired entries
  */
 import { type Bytes, EMPTY, ascii } from "../../bytes/bytes.ts";
 import { hexOf, sha256 } from "../../bytes/digest.ts";
@@ -115,6 +115,8 @@ export interface Enrolled extends Entry {
 
 /** Name of the key that records the last graceful leave. */
 export const LEFT = ".left";
+/** As the value of that key: all entries that had expired were removed. */
+export const ALL_EXPIRED: Bytes = EMPTY;
 
 /** A key of a registry. */
 export interface EntryKey extends KeyValue {
@@ -316,6 +318,17 @@ export async function deregister(
     if (isReason(error, "requestRepeated")) await revoke();
     throw error;
   }
+}
+
+/**
+ * Tells callers that still use an expired entry that it has been removed. They read the history, so the marker need not stay. Safe to repeat.
+ * @param id undefined: all that have expired
+ */
+export async function markRemoved(context: RecipeContext, prefix: Bytes, id: string | undefined, options: CallOptions = {}): Promise<void> {
+  const key = ascii(prefix + LEFT);
+  const value = id === undefined ? ALL_EXPIRED : (registryKey(prefix, id).slice(prefix.length) as Bytes);
+  const { revision } = await commit(context, txnOf([], [putOp(key, value)]), options);
+  await commit(context, txnOf([modifiedAt(key, revision)], [deleteOp(oneKey(key))]), options);
 }
 
 /** Reads the key of an entry. */

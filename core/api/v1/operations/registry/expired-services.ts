@@ -2,6 +2,8 @@
 import * as z from "zod";
 import { nameOfSegment, segmentOf } from "../../../../recipes/names.ts";
 import type { ExpiredService } from "../../../../recipes/registry/expired-service.ts";
+import { markRemoved } from "../../../../recipes/registry/registry.ts";
+import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
 import { checkAccess, checkCurrent, mayRead } from "../../../auth/authorised-member.ts";
 import { checkUser } from "../../../auth/before-proposing.ts";
@@ -11,6 +13,7 @@ import { nameParam } from "../../framework/fields.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
+import type { V1Services } from "../../framework/services.ts";
 import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../jobs/expiry-records.ts";
 import { instancesUnder, readExpiries } from "../../jobs/service-scans.ts";
 import { GROUPS } from "../operation-groups.ts";
@@ -44,7 +47,8 @@ const list = operation("GET", "/v1/expired-services", () => ({
 
 const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
   group: GROUPS.services,
-  summary: "Forgets the expired instances of a service, so that it is no longer reported as down. Registered instances stay.",
+  summary:
+    "Forgets the expired instances of a service, so that callers stop using them, and it is no longer reported as down. Registered instances stay.",
   params: z.object({ name: nameParam }),
   query: z.object({ id: nameParam.optional().describe("Forget only this instance.") }),
   replies: { 204: { description: "They are forgotten, or there were none." } },
@@ -59,6 +63,7 @@ const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
       checkAccess(store.auth, caller, "delete", instancesUnder(segmentOf(name)));
       const kv = readKey(store, key);
       if (kv === undefined) return empty(204);
+      await markRemoved(root, servicePrefix(name), id, { signal });
       const record = parseRecord(kv);
       const instances = id === undefined ? [] : (record?.instances.filter((one) => one.id !== id) ?? []);
       const write = instances.length === 0 ? deleteOp(oneKey(key)) : putOp(key, encodeRecord({ ...record!, instances }));
@@ -70,5 +75,10 @@ const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
     }
   },
 }));
+
+/** Whether the store remembers that an instance has expired. Callers may then still use it. */
+export function hasExpired({ member }: V1Services, name: string, id: string): boolean {
+  return parseRecord(readKey(member.store, recordKey(segmentOf(name))))?.instances.some((one) => one.id === id) === true;
+}
 
 export const expiredServiceOperations = [list, forget] as const;

@@ -6,6 +6,7 @@ import {
   type Value,
   derivedSecret,
   entryIn,
+  markRemoved,
   readEntryKey,
   revise,
   watchRegistry,
@@ -65,7 +66,7 @@ import {
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 import { asReported, isInMaintenance, withMaintenance } from "../../../../recipes/registry/maintenance.ts";
 import { serviceTarget } from "../../../../recipes/registry/registration.ts";
-import { expiredServiceOperations } from "./expired-services.ts";
+import { expiredServiceOperations, hasExpired } from "./expired-services.ts";
 import { maintenanceOperations } from "./service-maintenance.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -200,7 +201,7 @@ const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
 
 const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
   group: GROUPS.services,
-  summary: "Removes an instance. If it is not listed, nothing happens.",
+  summary: "Removes an instance. If it has expired, callers stop using it. If it is unknown, nothing happens.",
   params: entryParams,
   query: z.object({
     drain: durationField
@@ -214,6 +215,9 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
   handle: async (call) => {
     const { context, headers, params, query, services, signal } = call;
     const target = { prefix: servicePrefix(params.name), id: params.id };
+    const mayHaveExpired = hasExpired(services, params.name, params.id);
+    const isGone = mayHaveExpired && (await readEntryKey(context, target, { signal })).kv === undefined;
+    if (isGone) await markRemoved({ ...context, recorder: undefined }, target.prefix, target.id, { signal });
     if (query.drain !== undefined) {
       const draining = (value: Value) => withMaintenance({ ...asReported(value), status: "draining" }, isInMaintenance(value));
       // Only the removal completes the request.
