@@ -162,7 +162,7 @@ const HEAVY = [
 ];
 
 /** These never wait, so each needs a core too. */
-const CPU_BOUND = ["test/{simulation,history}/**/*.test.ts", ...EXHAUSTIVE_STORAGE_TESTS];
+const CPU_BOUND = ["test/{simulation,history}/**/*.test.ts", "test/client/fleets.test.ts", ...EXHAUSTIVE_STORAGE_TESTS];
 
 /** Tests on virtual time that neither change nor observe global state, so that they can share a process like unit tests. */
 const IN_PROCESS = [

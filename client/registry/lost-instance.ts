@@ -7,7 +7,7 @@ import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Followed, byRevision } from "../../core/recipes/follow.ts";
 import { nameOfSegment } from "../../core/recipes/names.ts";
-import { type Entry, entryIn, leaverIn } from "../../core/recipes/registry/registry.ts";
+import { ALL_EXPIRED, type Entry, entryIn, leaverIn } from "../../core/recipes/registry/registry.ts";
 import { type Instance, instanceOf } from "../../core/recipes/registry/services.ts";
 import { keysUnder } from "../../core/recipes/requests.ts";
 import { openScope } from "../../core/recipes/scope.ts";
@@ -28,6 +28,8 @@ export class LostInstance {
   readonly url: string;
   /** When it was last listed as usable, on the monotonic clock. */
   readonly listedMs: number;
+  /** When a list first showed it otherwise. */
+  readonly missedMs: number;
   /** Its latest known fields, without the result of a check that has not reached it. */
   instance: Instance;
   /** Its history is known up to this revision. */
@@ -38,16 +40,22 @@ export class LostInstance {
   #state: "listed" | "deleted" | "expired" | "excluded" = "listed";
   #lease = NO_LEASE;
 
-  constructor(instance: Instance, revision: number, listedMs: number) {
+  constructor(instance: Instance, revision: number, { listedMs, missedMs }: Pick<LostInstance, "listedMs" | "missedMs">) {
     this.url = instanceUrl(instance);
     this.instance = instance;
     this.revision = revision;
     this.listedMs = listedMs;
+    this.missedMs = missedMs;
   }
 
   /** Whether it was removed or replaced, or may have been. */
   get isExcluded(): boolean {
     return this.#state === "excluded";
+  }
+
+  /** Whether its key is gone. */
+  get isDeleted(): boolean {
+    return this.#state === "deleted" || this.#state === "expired";
   }
 
   get needsLeaseCheck(): boolean {
@@ -154,6 +162,9 @@ function changeApplier(prefix: Bytes, instances: readonly LostInstance[]): (chan
   return ({ revision, events }) => {
     const leaver = leaverIn(prefix, events);
     const isNewTo = (lost: LostInstance | undefined): lost is LostInstance => lost !== undefined && lost.revision < revision;
+    // An instance that has expired has no key left to delete, so only the marker shows its removal.
+    const removed = leaver === ALL_EXPIRED ? instances.filter((lost) => lost.isDeleted) : [leaver && byId.get(nameOfSegment(leaver))];
+    for (const lost of removed) if (isNewTo(lost)) lost.exclude();
     for (const { type, kv, prev } of events) {
       const segment = kv.key.slice(prefix.length);
       const stored = type === "put" ? kv : prev;
@@ -164,8 +175,7 @@ function changeApplier(prefix: Bytes, instances: readonly LostInstance[]): (chan
       if (isNewTo(withUrl) && withUrl !== withId) withUrl.exclude(); // another ID has its address now
       if (!isNewTo(withId)) continue;
       withId.revision = revision;
-      if (segment === leaver) withId.exclude();
-      else withId.changed(type, entry);
+      withId.changed(type, entry);
     }
   };
 }

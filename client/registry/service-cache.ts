@@ -7,13 +7,17 @@ import { CachedRead } from "../cached/cached-read.ts";
 import { type Tagged, type TaggedRoute, readIfChanged } from "../cached/conditional-read.ts";
 import { parseResponse } from "../operations/operation.ts";
 import { Balancer } from "./balancer/balancer.ts";
-import { ServiceFallback } from "./service-fallback.ts";
+import { type AttemptResult, isFailure } from "./balancer/health.ts";
+import type { Target } from "./balancer/targets.ts";
+import { type DatedList, ServiceFallback } from "./service-fallback.ts";
 
 /** How a call waits for the store if it could use the previous list instead, and if it could not. */
 const WITH_FALLBACK = { waitMs: 1_000, backoffMs: 5_000 };
 const WITHOUT_FALLBACK = { waitMs: undefined, backoffMs: 0 };
 /** Pause between the extra reads for a service that keeps failing. */
 const REREAD_PAUSE_MS = 500;
+/** A failure is new if its instance has had none for this long. */
+const NEW_FAILURE_MS = 10_000;
 /** The store has answered, so the previous list must not hide the error. */
 const REFUSALS: readonly ErrorCode[] = ["unauthenticated", "permissionDenied"];
 
@@ -23,7 +27,7 @@ export interface Freshness {
   readonly maxAgeMs: number;
   /** After this further time, the list is outdated. */
   readonly staleIfErrorMs: number;
-  /** Whether the caller has chosen that time, which then also limits the use of instances that keep responding. */
+  /** Whether the caller has chosen that time, which then also limits the use of instances that keep working. */
   readonly isStrict: boolean;
   /** Whether the caller can use any of these instances. */
   readonly hasUsable: (instances: readonly Instance[]) => boolean;
@@ -33,17 +37,21 @@ export class ServiceCache {
   readonly balancer: Balancer;
   readonly #fallback: ServiceFallback;
   readonly #list: CachedRead<Tagged<Instances>>;
-  /** The number of the last extra read, and `Balancer.newFailures` when it was requested. */
-  #reread = { number: 0, failures: 0 };
+  /** The recent failures of instances, by URL. */
+  readonly #failedMs = new Map<string, number>();
+  /** The number of the last extra read. */
+  #reread = 0;
   #noRereadUntilMs = -Infinity;
+  /** Whether an instance has begun to fail since then. That may mean that it has been replaced. */
+  #hasNewFailure = false;
 
   constructor(name: string) {
-    this.balancer = new Balancer(name);
-    this.#fallback = new ServiceFallback(name, this.balancer);
+    this.balancer = new Balancer(name, (target, result, nowMs) => this.#record(target, result, nowMs));
+    this.#fallback = new ServiceFallback(name);
     this.#list = new CachedRead({
       read: (context, known, signal) => readIfChanged(context, serviceRoute(context, name), known, signal),
       isRefusal: (error) => isQuorateError(error) && REFUSALS.includes(error.code),
-      onRead: ({ content, revision }, readAtMs) => this.#fallback.update({ instances: content, revision, readAtMs }),
+      onRead: ({ content, revision }, readAtMs) => this.#update({ instances: content, revision, readAtMs }),
     });
   }
 
@@ -55,7 +63,7 @@ export class ServiceCache {
   /** Returns the listed instances, and reads them again if they are too old. */
   async list(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<Instances> {
     const { host } = context;
-    const hasFallback = !this.#isOutdated(host, freshness) || this.#hasResponding(host.monotonicMs(), freshness);
+    const hasFallback = !this.#isOutdated(host, freshness) || this.#hasWorking(host.monotonicMs(), freshness);
     const policy = { maxAgeMs: freshness.maxAgeMs, ...(hasFallback ? WITH_FALLBACK : WITHOUT_FALLBACK) };
     const { isCurrent, error } = await this.#list.refresh(context, policy, signal);
     if (isCurrent) return this.#list.value?.content ?? [];
@@ -69,12 +77,11 @@ export class ServiceCache {
    */
   async reread(context: RecipeContext, freshness: Freshness, signal: AbortSignal | undefined): Promise<Instances> {
     const { host } = context;
-    const { newFailures } = this.balancer;
-    const isPending = (): boolean => this.version < this.#reread.number;
-    const isDue = newFailures > this.#reread.failures || host.monotonicMs() >= this.#noRereadUntilMs;
-    if (isDue && !isPending()) this.#reread = { number: this.#list.nextRead, failures: newFailures };
+    const isPending = (): boolean => this.version < this.#reread;
+    const isDue = this.#hasNewFailure || host.monotonicMs() >= this.#noRereadUntilMs;
+    if (isDue && !isPending()) [this.#reread, this.#hasNewFailure] = [this.#list.nextRead, false];
     if (isPending()) {
-      await this.#list.refresh(context, { ...WITH_FALLBACK, maxAgeMs: freshness.maxAgeMs, minRead: this.#reread.number }, signal);
+      await this.#list.refresh(context, { ...WITH_FALLBACK, maxAgeMs: freshness.maxAgeMs, minRead: this.#reread }, signal);
       this.#noRereadUntilMs = host.monotonicMs() + REREAD_PAUSE_MS;
     }
     return this.#listed(host, freshness);
@@ -82,23 +89,37 @@ export class ServiceCache {
 
   /** See `ServiceFallback.lost`. */
   lost(context: RecipeContext, { isStrict, staleIfErrorMs }: Freshness, signal: AbortSignal | undefined): Promise<Instances> {
-    return this.#fallback.lost(context, isStrict ? staleIfErrorMs : Infinity, signal);
+    return this.#fallback.lost(context, isStrict ? staleIfErrorMs : undefined, signal);
   }
 
-  /** Of an outdated list, only the instances that have kept responding remain. */
+  #record(target: Target, result: AttemptResult, nowMs: number): void {
+    this.#fallback.record(target, result, nowMs);
+    if (!isFailure(result)) return;
+    this.#hasNewFailure ||= nowMs - (this.#failedMs.get(target.url) ?? -Infinity) >= NEW_FAILURE_MS;
+    this.#failedMs.set(target.url, nowMs);
+  }
+
+  #update(list: DatedList): void {
+    const callable = this.#fallback.update(list);
+    if (callable !== undefined) this.balancer.keepOnly(callable);
+    for (const [url, failedMs] of this.#failedMs) if (list.readAtMs - failedMs >= NEW_FAILURE_MS) this.#failedMs.delete(url);
+  }
+
+  /** The last list. If the store has not confirmed it, the results of calls decide which of its instances remain. */
   #listed(host: Host, freshness: Freshness): Instances {
-    const isReduced = !freshness.isStrict && this.#isOutdated(host, freshness);
-    return isReduced ? this.#fallback.responding(host.monotonicMs()) : (this.#list.value?.content ?? []);
+    const isConfirmed = this.#list.ageMs(host) <= freshness.maxAgeMs + WITH_FALLBACK.waitMs;
+    if (isConfirmed) return this.#list.value?.content ?? [];
+    return this.#fallback.unconfirmed(host.monotonicMs(), !freshness.isStrict && this.#isOutdated(host, freshness));
   }
 
   #isOutdated(host: Host, { maxAgeMs, staleIfErrorMs }: Freshness): boolean {
     return this.#list.ageMs(host) >= maxAgeMs + staleIfErrorMs;
   }
 
-  #hasResponding(nowMs: number, { isStrict, hasUsable }: Freshness): boolean {
+  #hasWorking(nowMs: number, { isStrict, hasUsable }: Freshness): boolean {
     const hasList = this.version > 0; // a refused token ends it
     if (isStrict || !hasList) return false;
-    return hasUsable(this.#fallback.responding(nowMs)) || hasUsable(this.#fallback.knownLost(nowMs, Infinity));
+    return hasUsable(this.#fallback.unconfirmed(nowMs, true)) || hasUsable(this.#fallback.knownLost(nowMs, undefined));
   }
 }
 

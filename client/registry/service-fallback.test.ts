@@ -16,10 +16,12 @@ let q: FullClient;
 let gateway: TestClient;
 let sent: string[];
 let stopped: string[];
+/** The status of a program that has taken over every address. */
+let otherProgram: number | undefined;
 let warnings: string[];
 let checkResult: string | null;
 beforeEach(async () => {
-  [sent, stopped, warnings, checkResult] = [[], [], [], null];
+  [sent, stopped, warnings, checkResult, otherProgram] = [[], [], [], null, undefined];
   setLogger({ warn: (line) => warnings.push(line), info: () => {} });
   store = await startTestStore({ probe: () => checkResult });
   ({ q } = store.client());
@@ -37,7 +39,8 @@ afterEach(async () => {
 function fetch(url: string): Response {
   const { host, pathname } = new URL(url);
   sent.push(host);
-  if (!stopped.includes(host)) return new Response(host, { status: pathname === "/broken" ? 500 : 200 });
+  if (otherProgram !== undefined) return new Response("other", { status: otherProgram });
+  if (!stopped.includes(host)) return new Response(host, { status: { "/broken": 500, "/missing": 404 }[pathname] ?? 200 });
   throw new TypeError("fetch failed", { cause: Object.assign(new Error(), { code: "ECONNREFUSED", syscall: "connect" }) });
 }
 
@@ -81,6 +84,12 @@ describe("without the store", () => {
     expect(sent).not.toContain("idle");
   });
 
+  test("an address that another program has taken over is given up", async () => {
+    otherProgram = 404;
+    for (let count = 0; count < 3; count++) await results(1_000);
+    expect(await results(1_000)).toBe("unavailable");
+  });
+
   test("an explicit staleIfError is a limit", async () => {
     expect(await store.run(send({ staleIfError: "5m" }))).toBe("unavailable");
   });
@@ -99,6 +108,30 @@ describe("without the store", () => {
     gateway.network.heal();
     gateway.network.latencyMs = () => 1_000;
     expect(await results(6_000)).toBe("a,idle");
+  });
+});
+
+describe("in the first five minutes without the store", () => {
+  beforeEach(async () => {
+    await announce("a", {}, "1d");
+    await results();
+    gateway.network.partition();
+  });
+
+  test("an instance may restart", async () => {
+    stopped = ["a"];
+    await results(5_000);
+    stopped = [];
+    expect(await results(5_000)).toBe("a");
+  });
+
+  test("an address that another program has taken over is given up, until the store lists it again", async () => {
+    otherProgram = 404;
+    for (let count = 0; count < 3; count++) await results(2_000);
+    expect(await results(2_000)).toBe("nothingThere");
+    gateway.network.heal();
+    await results(6_000);
+    expect(await results()).toBe("other");
   });
 });
 
@@ -147,6 +180,20 @@ describe("the last instance", () => {
     expect(await results(EXPIRED_MS)).toBe("nothingThere");
   });
 
+  test("is not used after its expiry if it had refused a connection, unless it has registered since", async () => {
+    const expireAfterRefusal = async (between: () => Promise<unknown>): Promise<string> => {
+      stopped = ["a"];
+      await store.run(send());
+      stopped = [];
+      await between();
+      await results(1_000);
+      return results(EXPIRED_MS);
+    };
+    expect(await expireAfterRefusal(async () => {})).toBe("nothingThere");
+    await announce("a").then(() => results(1_000));
+    expect(await expireAfterRefusal(() => announce("a", { version: "2" }))).toBe("a");
+  });
+
   test("costs a burst of calls one watch when it has expired, and later calls none", async () => {
     const watch = vi.spyOn(gateway.q.store, "watch");
     await store.advance(EXPIRED_MS);
@@ -160,7 +207,7 @@ describe("the last instance", () => {
 
     test("outlasts other writes, a compaction, a failing route and another outage", async () => {
       await store.run(q.kv.put("other", "1"));
-      expect(await results(100_000)).toBe("a");
+      expect(await results(30_000)).toBe("a");
       for (const value of "23") await store.run(q.kv.put("other", value));
       await store.compact();
       expect(await results(20_000, {}, "/broken")).toBe("a");
@@ -175,11 +222,36 @@ describe("the last instance", () => {
       expect(await results()).toBe("a");
     });
 
-    test("is given up when it stops responding", async () => {
+    test("is given up after one refused connection, whatever answers at its address then", async () => {
       stopped = ["a"];
+      expect(await store.run(send())).toBe("nothingThere");
+      otherProgram = 200;
+      expect(await results()).toBe("nothingThere");
+    });
+
+    test.each([401, 404, 521])("is given up when its address answers only %i", async (status) => {
+      otherProgram = status;
+      for (let count = 0; count < 3; count++) await results(1_000);
+      expect(await results(1_000)).toBe("nothingThere");
+    });
+
+    test("outlasts a burst of 404s, and 404s between successes", async () => {
+      for (let count = 0; count < 5; count++) await results(100, {}, "/missing");
+      for (let count = 0; count < 5; count++) expect([await results(), await results(5_000, {}, "/missing")]).toEqual(["a", "a"]);
+    });
+
+    test("is given up five minutes after its expiry, although it responds", async () => {
+      expect(await results(60_000)).toBe("a");
+      await store.advance(30_000);
+      expect(await results()).toBe("nothingThere");
+    });
+
+    test.each(["expired-services/api", "expired-services/api?id=a", "services/api/a"])("is given up after DELETE %s", async (path) => {
+      await store.runJobs(1_000);
+      const request = { method: "DELETE", headers: { ...signIn("root"), "quorate-secret": "s" } };
+      expect((await store.run(store.network.fetch(`http://store.test/v1/${path}`, request))).status).toBe(204);
       expect(await results(3_000)).toBe("nothingThere");
-      stopped = [];
-      expect(await results(3_000)).toBe("nothingThere");
+      expect(Object.keys(store.keys()).filter((key) => key.startsWith("/quorate/services/"))).toEqual([]);
     });
 
     test("is given up after five minutes without calls, or after an explicit staleIfError", async () => {

@@ -1,16 +1,18 @@
 /**
  * Keeps trouble with the store from stopping calls. If the list is too old, or has no usable instance, calls go to the instances that have
- * kept responding to this process, unless those were taken out of traffic on purpose.
+ * kept working for this process (same-program.ts), unless those were taken out of traffic on purpose.
  */
 import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Instance, type ServiceList, servicePrefix, statusesToPick } from "../../core/recipes/registry/services.ts";
 import { within } from "../../core/recipes/scope.ts";
-import type { Balancer } from "./balancer/balancer.ts";
+import type { AttemptResult } from "./balancer/health.ts";
+import type { Target } from "./balancer/targets.ts";
 import { LostInstance, isCutOff, readHistory } from "./lost-instance.ts";
 import { instanceUrl } from "./pick.ts";
+import { ProgramEvidence } from "./same-program.ts";
 
-/** After this long without a successful response, an address may belong to another program. */
-const RESPONDED_MS_MAX = 300_000;
+/** By default, an instance is used for this long after a list has first lacked it. The time stands still while no list arrives. */
+const LOST_MS_MAX = 300_000;
 /** How long a selection is reused, so that the cost of a call does not depend on the number of instances. */
 const SELECTION_MS = 1_000;
 /** How long a call waits for the history: if it would otherwise fail, and if it has instances from an earlier review. */
@@ -37,12 +39,11 @@ const hasUsableStatus = ({ status }: Instance): boolean => statusesToPick(undefi
 /** The fallback of one service in one process. It keeps no client, promise or timer. */
 export class ServiceFallback {
   readonly #name: string;
-  readonly #balancer: Balancer;
+  /** Of the instances that have been called, by URL. */
+  readonly #evidence = new Map<string, ProgramEvidence>();
   #list: DatedList = { instances: [], revision: 0, readAtMs: -Infinity };
   #lost: readonly LostInstance[] = [];
-  #responding: Selection | undefined;
-  /** By the caller's time limit. */
-  readonly #confirmed = new Map<number, Selection>();
+  readonly #selections = new Map<string, Selection>();
   /** How many lists there have been, and how many when the last complete review began. */
   #lists = 0;
   #listsAtReview = 0;
@@ -50,55 +51,67 @@ export class ServiceFallback {
   #noReviewUntilMs = -Infinity;
   #hasWarned = false;
 
-  constructor(name: string, balancer: Balancer) {
+  constructor(name: string) {
     this.#name = name;
-    this.#balancer = balancer;
   }
 
-  /** Records each list that is read, and lets the balancer forget the instances that can get no more calls. */
-  update(list: DatedList): void {
+  /** Records the result of each attempt. */
+  record({ url, instance }: Target, result: AttemptResult, nowMs: number): void {
+    if (!this.#evidence.has(url)) this.#evidence.set(url, new ProgramEvidence());
+    this.#evidence.get(url)!.record(instance, result, nowMs);
+    // Not even one more call may follow, because it could reach the next program at the address.
+    if (result === "refused" || result === "unreachable") this.#selections.clear();
+  }
+
+  /** Records each list that is read. @returns the instances that can still get calls; undefined if they are the same as before */
+  update(list: DatedList): readonly Instance[] | undefined {
     const previous = this.#list;
     this.#list = list;
     this.#lists++;
-    if (list.instances === previous.instances && this.#lost.length === 0) return;
+    if (list.instances === previous.instances && this.#lost.length === 0) return undefined;
     const byId = new Map(list.instances.map((instance) => [instance.id, instance]));
     const urls = new Set(list.instances.map(instanceUrl));
-    const mayBeLost = (instance: Instance): boolean => {
+    const mayBeLost = (instance: Instance, listedMs: number): boolean => {
       const listed = byId.get(instance.id);
       if (listed !== undefined && !isCutOff(listed)) return false;
       const url = instanceUrl(instance);
       const isReplaced = listed === undefined ? urls.has(url) : instanceUrl(listed) !== url;
-      return !isReplaced && this.#hasResponded(url, list.readAtMs);
+      return !isReplaced && this.#isSameProgram(instance, listedMs, list.readAtMs);
     };
-    const kept = this.#lost.filter((lost) => !lost.isExcluded && mayBeLost(lost.instance));
+    const kept = this.#lost.filter((lost) => !lost.isExcluded && mayBeLost(lost.instance, lost.listedMs));
     const added = previous.instances
-      .filter((instance) => mayBeLost(instance) && hasUsableStatus(instance))
-      .map((instance) => new LostInstance(instance, previous.revision, previous.readAtMs));
+      .filter((instance) => mayBeLost(instance, previous.readAtMs) && hasUsableStatus(instance))
+      .map((instance) => new LostInstance(instance, previous.revision, { listedMs: previous.readAtMs, missedMs: list.readAtMs }));
     this.#lost = [...kept, ...added];
     for (const lost of this.#lost) lost.listedRevision = byId.get(lost.instance.id)?.revision;
-    this.#responding = undefined;
-    this.#confirmed.clear();
+    this.#selections.clear();
     if (kept.length === 0) this.#hasWarned = false;
-    this.#balancer.keepOnly([...list.instances, ...this.#lost.map(({ instance }) => instance)]);
-  }
-
-  /** The instances of the last list that have kept responding. */
-  responding(nowMs: number): readonly Instance[] {
-    if (this.#responding === undefined || nowMs >= this.#responding.untilMs) {
-      const instances = this.#list.instances.filter((instance) => this.#keepsResponding(instanceUrl(instance), nowMs));
-      this.#responding = { instances, untilMs: nowMs + SELECTION_MS };
-    }
-    return this.#responding.instances;
+    for (const { url } of this.#lost) urls.add(url);
+    for (const url of this.#evidence.keys()) if (!urls.has(url)) this.#evidence.delete(url);
+    return [...list.instances, ...this.#lost.map(({ instance }) => instance)];
   }
 
   /**
-   * The instances that the store has lost, and that have kept responding. It asks the store at most once for each list.
-   * @param limitMs for how long after they were last listed @throws the signal's reason
+   * The instances of the last list that may be used without the store.
+   * @param needsEvidence whether each must have kept working. Otherwise only those are left out that answer like another program
    */
-  async lost(context: RecipeContext, limitMs: number, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
+  unconfirmed(nowMs: number, needsEvidence: boolean): readonly Instance[] {
+    const { instances, readAtMs } = this.#list;
+    const isUsable = (instance: Instance): boolean =>
+      needsEvidence
+        ? this.#isSameProgram(instance, readAtMs, nowMs)
+        : this.#evidence.get(instanceUrl(instance))?.showsOtherProgram(readAtMs) !== true;
+    return this.#select(`listed ${needsEvidence}`, nowMs, () => instances.filter(isUsable));
+  }
+
+  /**
+   * The instances that the store has lost, and that have kept working. It asks the store at most once for each list.
+   * @param limitMs for how long after they were last listed, if the caller has chosen that @throws the signal's reason
+   */
+  async lost(context: RecipeContext, limitMs: number | undefined, signal: AbortSignal | undefined): Promise<readonly Instance[]> {
     const { host } = context;
     const lists = this.#lists;
-    const mayHaveAny = limitMs > 0 && this.#lost.length > 0;
+    const mayHaveAny = limitMs !== 0 && this.#lost.some((lost) => this.#isInTime(lost, limitMs, host.monotonicMs()));
     const isDue = (): boolean => mayHaveAny && this.#listsAtReview < lists && host.monotonicMs() >= this.#noReviewUntilMs;
     while (isDue()) {
       if (host.monotonicMs() < this.#reviewingUntilMs) await host.sleep(REVIEW_POLL_MS, signal);
@@ -110,14 +123,17 @@ export class ServiceFallback {
   }
 
   /** Like `lost`, without asking the store. */
-  knownLost(nowMs: number, limitMs: number): readonly Instance[] {
-    const selection = this.#confirmed.get(limitMs);
-    if (selection !== undefined && nowMs < selection.untilMs) return selection.instances;
-    const endOf = ({ listedMs }: LostInstance): number => listedMs + limitMs;
-    const confirmed = this.#lost.filter((lost) => lost.isConfirmed && nowMs < endOf(lost) && this.#keepsResponding(lost.url, nowMs));
-    const instances = confirmed.map(({ instance }) => instance).filter(hasUsableStatus);
-    this.#confirmed.set(limitMs, { instances, untilMs: Math.min(nowMs + SELECTION_MS, ...confirmed.map(endOf)) });
-    return instances;
+  knownLost(nowMs: number, limitMs: number | undefined): readonly Instance[] {
+    const isUsable = (lost: LostInstance): boolean =>
+      lost.isConfirmed && this.#isInTime(lost, limitMs, nowMs) && this.#isSameProgram(lost.instance, lost.listedMs, nowMs);
+    const choose = (): Instance[] => this.#lost.flatMap((lost) => (isUsable(lost) ? [lost.instance] : [])).filter(hasUsableStatus);
+    return this.#select(`lost ${limitMs}`, nowMs, choose);
+  }
+
+  #select(key: string, nowMs: number, choose: () => readonly Instance[]): readonly Instance[] {
+    const isCurrent = nowMs < (this.#selections.get(key)?.untilMs ?? -Infinity);
+    if (!isCurrent) this.#selections.set(key, { instances: choose(), untilMs: nowMs + SELECTION_MS });
+    return this.#selections.get(key)!.instances;
   }
 
   /** Finds out why instances are missing, and whether they have been removed since. */
@@ -140,16 +156,16 @@ export class ServiceFallback {
       this.#noReviewUntilMs = host.monotonicMs() + REVIEW_BACKOFF_MS;
     } finally {
       this.#reviewingUntilMs = -Infinity;
-      this.#confirmed.clear();
+      this.#selections.clear();
     }
   }
 
-  #hasResponded(url: string, nowMs: number): boolean {
-    return nowMs - this.#balancer.respondedMs({ url }) < RESPONDED_MS_MAX;
+  #isInTime({ listedMs, missedMs }: LostInstance, limitMs: number | undefined, nowMs: number): boolean {
+    return limitMs === undefined ? this.#list.readAtMs - missedMs < LOST_MS_MAX : nowMs - listedMs < limitMs;
   }
 
-  #keepsResponding(url: string, nowMs: number): boolean {
-    return this.#hasResponded(url, nowMs) && !this.#balancer.hasStoppedResponding({ url }, nowMs);
+  #isSameProgram(instance: Instance, listedMs: number, nowMs: number): boolean {
+    return this.#evidence.get(instanceUrl(instance))?.showsSameProgram(instance, listedMs, nowMs) === true;
   }
 
   #warn(host: Host): void {
@@ -157,7 +173,7 @@ export class ServiceFallback {
     this.#hasWarned = true;
     host.log?.(
       "warn",
-      `the store has lost instances of the service ${JSON.stringify(this.#name)}: they get calls while they respond and no others do`,
+      `the store has lost instances of the service ${JSON.stringify(this.#name)}: they get calls for a limited time, while no others respond`,
     );
   }
 }

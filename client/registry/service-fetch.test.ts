@@ -62,6 +62,7 @@ test.each<[string, string, Answer, string[]]>([
   ["POST", "a refused connection", failWith("ECONNREFUSED", "connect"), ["near", "far"]],
   ["POST", "a reset", failWith("ECONNRESET", "read"), ["near"]],
   ["POST", "a lost route", failWith("EHOSTUNREACH", "read"), ["near"]],
+  ["POST", "521", () => new Response(null, { status: 521 }), ["near"]],
   ["POST", "503", () => new Response(null, { status: 503 }), ["near"]],
 ])("%s after %s is retried only if that is safe, and ejects only if the instance is the cause", async (method, what, answer, tried) => {
   await announce({ near: { zone: "eu" }, far: {} });
@@ -70,10 +71,22 @@ test.each<[string, string, Answer, string[]]>([
   expect(result.status === "fulfilled" && result.value.ok).toBe(tried.includes("far"));
   answers = {};
   await call(method);
-  await store.advance(10_000);
+  await store.advance(20_000);
   await call(method);
-  const isEjected = what === "no response" || what === "a refused connection";
+  const isEjected = what === "521" || what === "a refused connection";
   expect(sent).toEqual([...tried, isEjected ? "far" : "near", "near"]);
+});
+
+test.each([
+  [undefined, 200, 12_000],
+  ["2s", 404, 2_000],
+])("with the attemptTimeout %s, a slow read gets status %i after %i ms", async (attemptTimeout, status, ms) => {
+  await announce({ near: { zone: "eu" }, far: {} });
+  answers = { near: () => store.time.sleep(12_000).then(() => new Response()), far: () => new Response(null, { status: 404 }) };
+  await store.run(client.q.services.list("api"));
+  const startMs = store.time.now;
+  expect((await call("GET", { attemptTimeout })).status).toBe(status);
+  expect(store.time.now - startMs).toBeCloseTo(ms, -3);
 });
 
 test("uses the last list for a bounded time without the store, and leaves nothing running", async () => {
@@ -117,13 +130,12 @@ test("a deployment is not avoided for the failure of its predecessor", async () 
   expect(sent).toEqual(["near", "far", "next"]);
 });
 
-test("an instance that registers again is used before its ejection is over", async () => {
+test("an instance that has refused a connection is tested after a second", async () => {
   await announce({ near: { zone: "eu" }, far: {} });
   answers = { near: failWith("ECONNREFUSED", "connect") };
   await call();
   answers = {};
-  await announce({ near: { zone: "eu", version: "2" } });
-  await store.advance(3_000);
+  await store.advance(1_000);
   await call();
   expect(sent).toEqual(["near", "far", "near"]);
 });
@@ -190,7 +202,7 @@ describe("with a client per request", () => {
     client.network.partition();
     await store.advance(3_000);
     await post();
-    expect(sent).toEqual(["near", "far", "far", "far"]);
+    expect(sent).toEqual(["near", "far", "far", "near", "far"]);
   });
 
   test("other credentials and other stores do not get the list", async () => {

@@ -2,9 +2,10 @@
 import { type QuorateError, errBadField, errNoSuch } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
+import { isOriginUnreachable } from "../../core/recipes/push/response.ts";
 import type { Instance } from "../../core/recipes/registry/services.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
-import { Delivery, type Outcome, discard } from "./balancer/delivery.ts";
+import { Delivery, type DeliveryOptions, type Outcome, discard } from "./balancer/delivery.ts";
 import { type Targets, targetsOf } from "./balancer/targets.ts";
 import type { GatewayOptions } from "./gateway/headers.ts";
 import { failureResponse, isImpossibleUpgrade, webSocketRefusal } from "./gateway/responses.ts";
@@ -22,11 +23,14 @@ export interface ServiceFetchOptions {
   /** How long the list of instances is cached. Default `2s`. */
   maxAge?: string | undefined;
   /**
-   * How much longer it is used while the store is unreachable, or has lost the instances. Default: `5m`, and no limit for instances that
-   * keep responding.
+   * How much longer it is used while the store is unreachable, or has lost the instances. Default: `5m`. While the store is unreachable,
+   * instances that keep working are then used without a limit.
    */
   staleIfError?: string | undefined;
-  /** After how long without headers a GET, HEAD or OPTIONS request is also sent to another instance. Default `10s`. */
+  /**
+   * After how long without headers a GET, HEAD or OPTIONS request is also sent to another instance. By default, that happens only if its
+   * instance has stopped answering.
+   */
   attemptTimeout?: string | undefined;
   /**
    * Forwards incoming requests as a reverse proxy: sets `X-Forwarded-Host` and `X-Forwarded-Proto`, returns redirects without the
@@ -59,7 +63,7 @@ export function serviceFetch(
   options: ServiceFetchOptions = {},
 ): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
   warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "gateway", "fetch"]);
-  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout = "10s", fetch: custom } = options;
+  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout, fetch: custom } = options;
   const gateway = options.gateway === true ? {} : options.gateway || undefined;
   warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress"]);
   const sending: SendOptions = { custom, gateway };
@@ -72,45 +76,49 @@ export function serviceFetch(
     isStrict: options.staleIfError !== undefined,
     hasUsable: (instances) => usable(instances).all.length > 0,
   };
-  const timeoutMs = parseOption("attemptTimeout", attemptTimeout);
-  if (timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
+  const timeoutMs = attemptTimeout === undefined ? undefined : parseOption("attemptTimeout", attemptTimeout);
+  if (timeoutMs !== undefined && timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
 
   const deliver = async (request: PreparedRequest): Promise<Response> => {
     const { host } = context;
     const { signal, upload } = request;
     const cache = await sharedCache(context, name, signal);
-    const { version } = cache;
-    const lost = async (): Promise<Targets> => usable(await cache.lost(context, freshness, signal));
-    const orLost = async (listed: Targets): Promise<Targets> => (listed.all.length > 0 ? listed : lost());
-    const reread = async (): Promise<Targets> => usable(await cache.reread(context, freshness, signal));
-    let known = await orLost(usable(await cache.list(context, freshness, signal)));
-    const wasCached = cache.version === version;
-    if (known.all.length === 0 && wasCached) known = await orLost(await reread());
-    if (known.all.length === 0) throw errNoInstance();
+    const { version, balancer } = cache;
+    let listed = usable(await cache.list(context, freshness, signal));
+    const isJustRead = cache.version !== version;
+    let current = listed;
+    const send: DeliveryOptions["send"] = (target, ended) => senderOf(host, request, sending, current)(target, ended);
+    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send, upload });
+    let last: Outcome | undefined;
+    const sendTo = async (targets: Targets): Promise<void> => {
+      const outcome = await delivery.sendTo((current = targets));
+      if (outcome !== undefined && last !== undefined) await discard(last);
+      last = outcome ?? last;
+    };
+    const sendToListedOrLost = async (): Promise<void> => {
+      await sendTo(listed);
+      if (isUnreached(last) && !signal?.aborted) await sendTo(usable(await cache.lost(context, freshness, signal)));
+    };
 
-    const send = senderOf(host, request, sending, known);
-    const { balancer } = cache;
-    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, path: request.url.pathname, signal, timeoutMs, send, upload });
-    const outcome = (await delivery.sendTo(known))!;
-    if (outcome.kind === "answered" || signal?.aborted === true) return responseOf(outcome);
-    if (outcome.kind === "failed") {
-      // The write is not repeated, but the next one needs a working instance. An error of the store must not hide its outcome.
-      if (known.all.every((target) => balancer.isFailing(target))) await reread().catch(() => {});
-      return responseOf(outcome);
+    await sendToListedOrLost();
+    // After a write that has failed, the list is read only for the next one.
+    const isWriteStuck = last?.kind === "failed" && listed.all.every((target) => balancer.isFailing(target));
+    const mayBeOutdated = last === undefined ? !isJustRead : last.kind === "repeatable" || isWriteStuck;
+    if (mayBeOutdated && !signal?.aborted) {
+      const before = urlsOf(listed);
+      try {
+        listed = usable(await cache.reread(context, freshness, signal));
+      } catch (error) {
+        // An error of the store must not hide the outcome of a write.
+        if (!isWriteStuck) throw await discard(last).then(() => error);
+      }
+      if (!isWriteStuck && urlsOf(listed) !== before) await sendToListedOrLost();
     }
-    const current = await reread().catch(async (error: unknown) => {
-      await discard(outcome);
-      throw error;
-    });
-    const hasChanged = current !== known && urlsOf(current) !== urlsOf(known);
-    const next = hasChanged ? await delivery.sendTo(current) : undefined;
-    if (next !== undefined) await discard(outcome);
-    let last = next ?? outcome;
-    if (isUnreached(last)) last = (await delivery.sendTo(await lost())) ?? last;
     // Lost instances that do not respond have expired for a good reason.
-    const hasNoInstance = current.all.length === 0 && isUnreached(last) && !signal?.aborted;
-    if (hasNoInstance) throw errNoInstance();
-    return responseOf(last);
+    const hasNoInstance = listed.all.length === 0 && isUnreached(last) && !signal?.aborted;
+    if (last === undefined || hasNoInstance) throw await discard(last).then(errNoInstance);
+    if (last.response === undefined) throw last.error;
+    return last.response;
   };
 
   return async (input, given) => {
@@ -129,15 +137,13 @@ export function serviceFetch(
   };
 }
 
-/** Whether an attempt got no response, and the request may be sent elsewhere. */
-const isUnreached = ({ kind, response }: Outcome): boolean => kind === "repeatable" && response === undefined;
+/** Whether no instance has been reached, and the request may be sent elsewhere. */
+function isUnreached(outcome: Outcome | undefined): boolean {
+  if (outcome === undefined) return true;
+  return outcome.kind === "repeatable" && (outcome.response === undefined || isOriginUnreachable(outcome.response.status));
+}
 
 const urlsOf = ({ all }: Targets): string => all.map(({ url }) => url).join();
-
-function responseOf({ response, error }: Outcome): Response {
-  if (response === undefined) throw error;
-  return response;
-}
 
 function parseOption(field: string, text: string): number {
   const ms = parseDuration(String(text));

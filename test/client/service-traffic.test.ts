@@ -1,6 +1,8 @@
 /**
  * The counterpart of pool-traffic.test.ts for `services.fetch`. Unless a test says otherwise, a phase has 600 requests in 30 seconds, half
  * of them writes, and callers give up after 5 seconds. `POOL_SEEDS=20` runs more seeds.
+ *
+ * These cases show what the rules gain. fleets.test.ts shows that they do no harm.
  */
 import { describe, expect, test } from "vitest";
 import type { ServiceFetchOptions, ServiceInfo } from "../../client/all.ts";
@@ -27,22 +29,56 @@ describe.each(SEEDS)("seed %i", (seed) => {
   }
 
   test.each<[string, Behaviour, number, string]>([
-    ["is killed", { result: "refused" }, 0, "it accepts no connections"],
-    ["hangs", HANGS, 3, "it does not respond in time"],
-    ["resets connections", { result: "reset" }, 2, "its connections fail"],
-    ["answers 500", { result: 500, ms: 0 }, 7, "it responds with status 500"],
+    ["is killed", { result: "refused" }, 0, "its connections fail"],
+    ["is killed behind Cloudflare", { result: 521 }, 1, "its connections fail"],
+    ["hangs", HANGS, 4, "it has stopped answering"],
+    ["resets connections", { result: "reset" }, 4, "its connections fail"],
+    ["answers 500", { result: 500, ms: 0 }, 10, "it responds with status 500"],
     ["answers 503", { result: 503, ms: 0 }, 4, "it responds with status 503"],
-    ["needs 3 seconds", { ms: 3_000 }, 0, "it does not respond in time"],
-  ])("an instance that %s is ejected like the node of a pool, and returns", async (_, behaviour, failuresMax, reason) => {
+  ])("an instance that %s is ejected, and returns", async (_, behaviour, failuresMax, reason) => {
     const run = await warmedUp(FOUR);
     const during = await run(atFirst(behaviour));
     expect(failed(during)).toBeLessThanOrEqual(failuresMax);
-    expect(during.shares[0]).toBeLessThan(0.02);
-    expect(during.log).toEqual(
-      [10, 20].map((seconds) => `quorate: the instance "i0" of the service "api" is ejected for ${seconds} s: ${reason}`),
-    );
-    expect((await run({ seconds: 8 })).log).toEqual([expect.stringContaining("is in use again")]);
+    expect(during.shares[0]).toBeLessThan(0.05);
+    expect(during.log).toEqual([`quorate: the instance "i0" of the service "api" is ejected: ${reason}`]);
+    expect((await run({ seconds: 12 })).log).toEqual(['quorate: the instance "i0" of the service "api" is in use again']);
     expect((await run({ seconds: 5 })).shares[0]).toBeCloseTo(0.25, 1);
+  });
+
+  test.each([0, 0.5])("an instance that slows down to 3 seconds keeps its share if %d of the requests are writes", async (writes) => {
+    const run = await warmedUp(FOUR);
+    const slow = { ...atFirst({ ms: 3_000 }), writes };
+    expect(failed(await run({ ...slow, seconds: 15 }))).toBe(0);
+    expect((await run({ ...slow, seconds: 15 })).shares[0]).toBeCloseTo(0.25, 1);
+  });
+
+  test.each<[string, Behaviour]>([
+    ["answers", { ms: 30 }],
+    ["refuses", { ms: 1, result: 401 }],
+  ])("a canary that %s at once does not take the traffic of an instance that needs 2 seconds", async (_, behaviour) => {
+    const run = await startServiceTraffic(seed, CANARY);
+    const { shares, log } = await run({ behave: ({ at }) => (at === 0 ? behaviour : { ms: 2_000 }) });
+    expect([log, shares[0]! < 0.14]).toEqual([[], true]);
+  });
+
+  test("slow reads are not copied to a canary", async () => {
+    const run = await warmedUp([{ weight: 1 }, { weight: 99 }]);
+    const behave: Phase["behave"] = ({ at, isSpecial }) => isSpecial && (at === 0 ? { result: 404 } : { ms: 12_000 });
+    const { attempts, requests } = await run({ writes: 0, special: 0.1, patienceMs: 60_000, behave });
+    expect(attempts).toBe(requests);
+  });
+
+  test("the 404 of a copy does not replace the response of an instance that has paused", async () => {
+    const run = await warmedUp([{ zone: "near" }, {}], { zone: "near" });
+    const behave: Phase["behave"] = ({ at }) => (at === 0 ? { ms: 3_000 } : { result: 404 });
+    const { requests, attempts, failedReads } = await run({ seconds: 0.05, perSecond: 100, writes: 0, behave });
+    expect([attempts > requests, failedReads]).toEqual([true, 0]);
+  });
+
+  test("a route that passes on the 521 of its upstream changes the shares only once", async () => {
+    const run = await warmedUp(CANARY);
+    await run(onRoute({ result: 521 }, 0.2));
+    expect(Math.abs((await run(onRoute({ result: 521 }, 0.2))).shares[0]! - 0.1)).toBeLessThan(0.04);
   });
 
   test.each<[string, Phase]>([
@@ -51,7 +87,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
     ["send 200 requests a second", { perSecond: 200, seconds: 5 }],
   ])("a hung instance loses its share if the callers %s", async (_, phase) => {
     const run = await warmedUp(FOUR);
-    expect(failed(await run({ ...atFirst(HANGS), ...phase }))).toBeLessThanOrEqual(7);
+    expect(failed(await run({ ...atFirst(HANGS), ...phase }))).toBeLessThanOrEqual(10);
   });
 
   test.each<[string, Behaviour]>([
@@ -61,7 +97,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
   ])("if three of four instances %s, the fourth gets the requests, until it fails and they work", async (_, behaviour) => {
     const run = await warmedUp(FOUR);
     expect(failed(await run({ ...atFirst(behaviour, 3), seconds: 20 }))).toBeLessThanOrEqual(15);
-    expect(failed(await run({ behave: ({ at }) => at === 3 && behaviour, seconds: 10 }))).toBeLessThanOrEqual(10);
+    expect(failed(await run({ behave: ({ at }) => at === 3 && behaviour, seconds: 10 }))).toBeLessThanOrEqual(20);
   });
 
   test.each<[string, Phase]>([
@@ -71,13 +107,20 @@ describe.each(SEEDS)("seed %i", (seed) => {
     ["a route that fails its writes", { special: 0.2, behave: ({ isSpecial, isWrite }) => isSpecial && isWrite && { result: 500 } }],
     ["a database that fails all writes", { writes: 0.1, behave: ({ isWrite }) => isWrite && { result: 500 } }],
     ["a few long polls", { ...onRoute({ ms: 25_000 }, 0.05), patienceMs: 60_000 }],
-    ["many long polls", { ...onRoute({ ms: 25_000 }, 0.5), patienceMs: 60_000 }],
     ["callers that leave early", { patienceMs: 10 }],
     ["calls that never end", onRoute({ result: "dropped" }, 0.1)],
-  ])("%s ejects nothing", async (_, phase) => {
+  ])("%s keeps the shares", async (_, phase) => {
     const run = await warmedUp(FOUR);
+    const { shares } = await run(phase);
+    for (const share of shares) expect(share).toBeCloseTo(0.25, 1);
+  });
+
+  test("many long polls keep the shares, once the instances are known to have them", async () => {
+    const run = await warmedUp(FOUR);
+    const phase = { ...onRoute({ ms: 25_000 }, 0.5), patienceMs: 60_000, seconds: 20 };
+    await run(phase);
     const { log, shares } = await run(phase);
-    expect(log).toEqual([]);
+    expect(log.filter((line) => line.includes("is ejected"))).toEqual([]);
     for (const share of shares) expect(share).toBeCloseTo(0.25, 1);
   });
 
@@ -88,7 +131,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
   ])("an instance that answers reads but %s loses its writes, and gets them back", async (_, behaviour, writes) => {
     const run = await warmedUp(FOUR);
     const during = await run({ seconds: 60, writes, behave: ({ at, isWrite }) => at === 0 && isWrite && behaviour });
-    expect(during.failedWrites).toBeLessThanOrEqual(9);
+    expect(during.failedWrites).toBeLessThanOrEqual(12);
     expect(during.log).toContainEqual(expect.stringContaining('for writes, the instance "i0" of the service "api" is ejected'));
     await run({ seconds: 45, perSecond: 2 });
     expect((await run({ seconds: 10, writes: 1 })).shares[0]).toBeCloseTo(0.25, 1);
@@ -101,12 +144,6 @@ describe.each(SEEDS)("seed %i", (seed) => {
     const run = await warmedUp(FOUR);
     const { shares } = await run({ seconds: 90, behave: ({ at, chance }) => at === 0 && chance(0.2) && behaviour });
     expect(shares[0]).toBeLessThan(0.1);
-  });
-
-  test("a failing route does not use up the retries of other routes", async () => {
-    const run = await warmedUp(FOUR);
-    const behave: Phase["behave"] = ({ at, isSpecial, chance }) => (isSpecial || (at === 0 && chance(0.2))) && { result: 503 };
-    expect((await run({ writes: 0, special: 0.3, behave })).failedReads).toBe(0);
   });
 
   test("a failing route does not hide a broken instance", async () => {
@@ -151,7 +188,7 @@ describe.each(SEEDS)("seed %i", (seed) => {
   test("a read that needs 12 seconds takes 12 seconds", async () => {
     const run = await warmedUp(FOUR);
     const totals = await run({ seconds: 1, perSecond: 1, writes: 0, patienceMs: 60_000, behave: () => ({ ms: 12_000 }) });
-    expect(totals).toMatchObject({ longestMs: 12_000, attempts: 2, failedReads: 0, log: [] });
+    expect(totals).toMatchObject({ longestMs: 12_000, attempts: 1, failedReads: 0, log: [] });
   });
 
   test.each<[string, Behaviour]>([

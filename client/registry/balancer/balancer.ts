@@ -3,82 +3,54 @@ import type { Host } from "../../../core/recipes/client-port.ts";
 import { randomFraction } from "../../../core/recipes/registry/picker.ts";
 import type { Instance } from "../../../core/recipes/registry/services.ts";
 import { instanceUrl } from "../pick.ts";
+import type { Answer } from "./answers.ts";
 import { Concurrency } from "./concurrency.ts";
-import { Health, RANK } from "./health.ts";
-import { RetryBudgets } from "./retry-budget.ts";
-import { ServiceStats } from "./service-stats.ts";
+import { type AttemptResult, Health, isFailure } from "./health.ts";
+import { RetryBudget } from "./retry-budget.ts";
 import { type Target, TargetGroup, type Targets } from "./targets.ts";
 
-/** A failure is new if its instance has had none for this long. */
-const NEW_FAILURE_MS = 10_000;
-/** An instance has stopped responding after this many attempts without any response, over at least this time. */
-const SILENT_ATTEMPTS = 3;
-const SILENT_MS = 10_000;
+/** How suitable an instance is for a request. The lowest rank is chosen. */
+const RANK = { healthy: 0, inFailedZone: 1, full: 2, ejected: 3 } as const;
 
 /** What an attempt needs from its instance. */
 export interface Choice {
   readonly isRead: boolean;
   /** Where the request has been sent already. */
   readonly tried: readonly Target[];
-  /** Whether to prefer zones in which it has not been tried. */
-  readonly changesZone?: boolean;
-  /** Whether to choose none rather than one that is full, ejected, stalled or keeps failing. */
+  /** Whether to choose none rather than one that is full or ejected. */
   readonly needsHealthy?: boolean;
 }
 
-/** What is sent in an attempt. */
-export interface AttemptOptions {
-  readonly isRead: boolean;
-  /** If so, another failure points to the request, and does not count against this instance. */
-  readonly hasFailedElsewhere: boolean;
-}
-
-/** The status of a response, or why there was none. `overtaken`: another instance has promptly answered the same request. */
-export type AttemptResult = number | "unreachable" | "broken" | "abandoned" | "overtaken";
+/** Is told the result of each attempt. */
+export type ResultListener = (target: Target, result: AttemptResult, nowMs: number) => void;
 
 interface KnownInstance {
   readonly health: Health;
+  /** An instance can answer reads and fail writes, for example when its disk is full. */
   readonly writes: Health;
   readonly concurrency: Concurrency;
-  /** Of its latest registration. */
-  revision: number;
-  respondedMs: number;
-  failedMs: number;
-  /** The attempts since its last response with any status, and when the first of them began. */
-  silence?: { attempts: number; readonly sinceMs: number } | undefined;
 }
 
 /** The balancer of one service in one process. Times are on the monotonic clock. */
 export class Balancer {
-  readonly budgets = new RetryBudgets();
-  /** How often an instance has failed after a while without failures. That may mean that it has been replaced. */
-  newFailures = 0;
+  readonly budget = new RetryBudget();
   readonly #name: string;
-  readonly #stats = new ServiceStats();
-  readonly #writeStats = new ServiceStats();
+  readonly #onResult: ResultListener | undefined;
+  readonly #answers: Readonly<Record<"instances" | "writes" | "zones", Answer[]>> = { instances: [], writes: [], zones: [] };
   /** Those that have been called, by URL. */
   readonly #instances = new Map<string, KnownInstance>();
   readonly #zones = new Map<string | undefined, Health>();
 
-  constructor(name: string) {
+  constructor(name: string, onResult?: ResultListener) {
     this.#name = name;
-  }
-
-  /** See `ServiceStats.lateMs`. */
-  get lateMs(): number {
-    return this.#stats.lateMs;
-  }
-
-  /** Records a new request, before its first attempt. */
-  requested(nowMs: number, isRead: boolean, path: string): void {
-    if (isRead) this.#stats.lastReadMs = nowMs;
-    this.budgets.earn(path, nowMs);
+    this.#onResult = onResult;
   }
 
   /** Chooses by weight, in the first group that has an instance of the best rank. @returns undefined if none is left */
   choose(host: Host, { groups }: Targets, choice: Choice): Target | undefined {
     const random = (): number => randomFraction(host);
-    const rankOf = this.#ranking(host, choice);
+    const nowMs = host.monotonicMs();
+    const rankOf = (target: Target): number => this.#rank(host, target, choice, nowMs);
     let best: readonly Target[] = [];
     let bestRank = choice.needsHealthy ? RANK.full : Infinity;
     for (const group of groups) {
@@ -92,67 +64,39 @@ export class Balancer {
       bestRank = rank;
       if (rank === RANK.healthy) break;
     }
-    return best.length === 0 ? undefined : new TargetGroup(best).draw(random);
+    if (best.length === 0) return undefined;
+    const areAllEjected = bestRank === RANK.ejected && choice.tried.length === 0;
+    if (areAllEjected)
+      for (const health of best.flatMap((target) => this.#healthsOf(target, choice.isRead))) health.usedAsLastResort(nowMs);
+    return new TargetGroup(best).draw(random);
   }
 
-  /** Records an attempt. @returns the function that records its result */
-  begin(host: Host, target: Target, { isRead, hasFailedElsewhere }: AttemptOptions): (result: AttemptResult) => void {
+  /**
+   * Records an attempt.
+   * @param isRetry whether the request has failed at another instance. Another failure then points to the request
+   * @returns the function that records its result
+   */
+  begin(host: Host, target: Target, isRead: boolean, isRetry = false): (result: AttemptResult) => void {
     const sentMs = host.monotonicMs();
-    const known = this.#add(target);
-    const healths = [...this.#healthsOf(target), ...(isRead ? [] : [known.writes])].map((health) => ({
-      health,
-      epoch: health.ejection.epoch,
-    }));
-    for (const { health } of healths) health.sent(target.url, sentMs);
-    known.silence ??= { attempts: 0, sinceMs: sentMs };
-    known.silence.attempts++;
-    const end = known.concurrency.begin(sentMs);
+    const endRequest = this.#add(target).concurrency.begin(sentMs);
+    const records = this.#healthsOf(target, isRead).map((health) => health.begin(host, target.url, sentMs));
     return (result) => {
       const nowMs = host.monotonicMs();
-      const status = typeof result === "number" ? result : undefined;
-      const isSuccess = status !== undefined && status < 500;
-      const isShed = end(status, nowMs);
-      if (status !== undefined) known.silence = undefined;
-      for (const { health, epoch } of healths) {
-        if (epoch < health.ejection.epoch) continue;
-        if (isSuccess) health.succeeded(host, sentMs, nowMs);
-        else if (result === "overtaken") health.overtaken(host, sentMs);
-        else if (result === "unreachable") health.unreachable(host, sentMs);
-        else if (result === "abandoned" || hasFailedElsewhere || isShed) health.abandoned(sentMs, nowMs);
-        else health.failed(host, sentMs, status);
-      }
-      if (isSuccess) {
-        known.respondedMs = nowMs;
-        this.#stats.succeeded(nowMs - sentMs);
-        if (isRead) known.writes.readSucceeded(sentMs);
-        else this.#writeStats.succeeded(nowMs - sentMs);
-      } else if (result !== "abandoned") {
-        if (nowMs - known.failedMs >= NEW_FAILURE_MS) this.newFailures++;
-        known.failedMs = nowMs;
-      }
+      endRequest(typeof result === "number" ? result : undefined);
+      const isExcused = isRetry && isFailure(result) && result !== "refused";
+      for (const record of records) record(isExcused ? "abandoned" : result, nowMs);
+      this.#onResult?.(target, result, nowMs);
     };
   }
 
-  /** Whether an instance or its zone is stalled or ejected, so that its open requests may get no response. */
-  seemsHung(target: Target, nowMs: number): boolean {
-    return this.#healthsOf(target).some((health) => health.isStalled(nowMs) || health.ejection.isActive(nowMs));
+  /** Whether the open requests at an instance will probably get no response. */
+  hasStoppedAnswering(target: Target, nowMs: number): boolean {
+    return this.#healthsOf(target, true).some((health) => health.hasStoppedAnswering(nowMs));
   }
 
-  /** See `Health.isFailing`. */
+  /** Whether the last result of an instance was a failure. */
   isFailing({ url }: Target): boolean {
     return this.#instances.get(url)?.health.isFailing === true;
-  }
-
-  /** When an instance last responded with a status below 500; -Infinity if it never has. */
-  respondedMs({ url }: Pick<Target, "url">): number {
-    return this.#instances.get(url)?.respondedMs ?? -Infinity;
-  }
-
-  /** Whether an instance no longer responds at all. Unlike an ejection, this needs no other instance to compare with. */
-  hasStoppedResponding({ url }: Pick<Target, "url">, nowMs: number): boolean {
-    const silence = this.#instances.get(url)?.silence;
-    if (silence === undefined || silence.attempts < SILENT_ATTEMPTS) return false;
-    return nowMs - silence.sinceMs >= Math.max(SILENT_MS, this.lateMs);
   }
 
   /** Forgets all other instances and zones. */
@@ -163,52 +107,31 @@ export class Balancer {
     for (const zone of this.#zones.keys()) if (!zones.has(zone)) this.#zones.delete(zone);
   }
 
-  #ranking(host: Host, { isRead, tried, changesZone = false }: Choice): (target: Target) => number {
-    const nowMs = host.monotonicMs();
-    const mayProbe = tried.length === 0 && (isRead || !this.#stats.expectsReads(nowMs));
-    const options = { mayProbe, compares: randomFraction(host) < 0.5 };
-    return (target) => {
-      if (tried.some(({ url }) => url === target.url)) return Infinity;
-      this.#noticeRegistration(target);
-      const healths = this.#healthsOf(target);
-      for (const health of healths) health.review(host, nowMs);
-      const isInTriedZone = changesZone && tried.some(({ instance }) => instance.zone === target.instance.zone);
-      const ranks = healths.map((health) => health.rank(nowMs, options));
-      if (isInTriedZone) ranks.push(RANK.doubtful);
-      const known = this.#instances.get(target.url);
-      if (known?.concurrency.isFull(nowMs)) ranks.push(RANK.full);
-      if (known !== undefined && !isRead) {
-        known.writes.review(host, nowMs);
-        ranks.push(known.writes.rank(nowMs, { ...options, mayProbe: true })); // no read can test writes
-      }
-      return Math.max(RANK.healthy, ...ranks);
-    };
+  #rank(host: Host, target: Target, { isRead, tried }: Choice, nowMs: number): number {
+    if (tried.some(({ url }) => url === target.url)) return Infinity;
+    // A read is the better test, because it can be repeated. A request that has failed already is no test at all.
+    const pauses = tried.length > 0 ? Infinity : isRead ? 1 : 2;
+    if (this.#healthsOf(target, isRead).some((health) => health.isEjected(host, nowMs, pauses))) return RANK.ejected;
+    if (this.#instances.get(target.url)?.concurrency.isFull(nowMs)) return RANK.full;
+    const hasFailedTwiceInZone = tried.filter(({ instance }) => instance.zone === target.instance.zone).length >= 2;
+    return hasFailedTwiceInZone ? RANK.inFailedZone : RANK.healthy;
   }
 
-  /** An instance that has registered again may have been restarted, so it is tested before its ejection is over. */
-  #noticeRegistration(target: Target): void {
-    const known = this.#instances.get(target.url);
-    if (known === undefined || target.instance.revision <= known.revision) return;
-    known.revision = target.instance.revision;
-    for (const health of [...this.#healthsOf(target), known.writes]) health.ejection.expire();
+  #healthsOf({ url, instance }: Target, isRead: boolean): Health[] {
+    const known = this.#instances.get(url);
+    return [this.#zones.get(instance.zone), known?.health, isRead ? undefined : known?.writes].filter((health) => health !== undefined);
   }
 
-  #healthsOf({ url, instance }: Target): Health[] {
-    return [this.#instances.get(url)?.health, this.#zones.get(instance.zone)].filter((health) => health !== undefined);
-  }
-
-  #add({ url, instance: { id, zone, revision } }: Target): KnownInstance {
+  #add({ url, instance: { id, zone } }: Target): KnownInstance {
+    const { instances, writes, zones } = this.#answers;
     const subject = (noun: string, name: string): string =>
       `the ${noun} ${JSON.stringify(name)} of the service ${JSON.stringify(this.#name)}`;
-    if (zone !== undefined && !this.#zones.has(zone)) this.#zones.set(zone, new Health(this.#stats, "zone", subject("zone", zone)));
+    if (zone !== undefined && !this.#zones.has(zone)) this.#zones.set(zone, new Health(subject("zone", zone), zones, true));
     if (!this.#instances.has(url))
       this.#instances.set(url, {
-        health: new Health(this.#stats, "instance", subject("instance", id)),
-        writes: new Health(this.#writeStats, "writes", `for writes, ${subject("instance", id)}`),
+        health: new Health(subject("instance", id), instances),
+        writes: new Health(`for writes, ${subject("instance", id)}`, writes),
         concurrency: new Concurrency(),
-        revision,
-        respondedMs: -Infinity,
-        failedMs: -Infinity,
       });
     return this.#instances.get(url)!;
   }

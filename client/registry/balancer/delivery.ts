@@ -1,30 +1,31 @@
 /**
  * The attempts of one request. A write has another only if it was never sent, and only its caller can cancel it. A read is retried after a
- * failure. A slow read is hedged: it is also sent to another instance, and the first response is used.
+ * failure, and copied to another instance if its own has stopped answering.
  */
 import type { Host } from "../../../core/recipes/client-port.ts";
-import { gatewayFailure } from "../../../core/recipes/push/response.ts";
+import { gatewayFailure, isOriginUnreachable } from "../../../core/recipes/push/response.ts";
 import { within } from "../../../core/recipes/scope.ts";
 import { neverSent } from "../../transport/never-sent.ts";
 import type { Upload } from "../upload.ts";
-import type { AttemptResult, Balancer } from "./balancer.ts";
-import type { RetryBudget } from "./retry-budget.ts";
+import type { Balancer } from "./balancer.ts";
+import type { AttemptResult } from "./health.ts";
 import type { Target, Targets } from "./targets.ts";
 import { beginUpload } from "./upload-attempt.ts";
 
 const ATTEMPTS_MAX = 3;
-/** How often a read that waits looks whether its instance seems hung. */
-const CHECK_MS = 500;
+/** How often a read that waits looks whether its instance has stopped answering. */
+const CHECK_MS = 1_000;
+/** How long an overtaken read stays open. Only its response can show that its instance is merely slow. */
+const OVERTAKEN_MS = 20_000;
 
 export interface DeliveryOptions {
   readonly host: Host;
   readonly balancer: Balancer;
   readonly isRead: boolean;
-  readonly path: string;
   /** The caller's. */
   readonly signal: AbortSignal | undefined;
-  /** After how long a read is hedged even if its instance answers other requests. */
-  readonly timeoutMs: number;
+  /** If the caller has set it: after how long a read is copied in any case, and the first response is used. */
+  readonly timeoutMs: number | undefined;
   /** The body, if it is streamed. */
   readonly upload?: Upload | undefined;
   /** Sends the request once. */
@@ -44,11 +45,8 @@ interface Attempt {
   readonly sentMs: number;
   /** Never rejects. */
   readonly outcome: Promise<Outcome>;
-  readonly record: (result: AttemptResult) => void;
-  /** Only for a read that can be hedged. */
+  /** Only for a read that can be copied. */
   readonly cancellation: AbortController | undefined;
-  /** Empty unless the request has failed at another instance. Charged if this attempt fails too. */
-  readonly budgets: readonly RetryBudget[];
 }
 
 /** One call of a service. */
@@ -58,10 +56,12 @@ export class Delivery {
   /** Oldest first. */
   #open: Attempt[] = [];
   #attemptsLeft = 0;
+  /** Whether an instance has had the request, and has failed it. A request that was never sent has caused no load. */
+  #isRetry = false;
 
   constructor(options: DeliveryOptions) {
     this.#options = options;
-    options.balancer.requested(options.host.monotonicMs(), options.isRead, options.path);
+    options.balancer.budget.earn(options.host.monotonicMs());
   }
 
   /**
@@ -69,123 +69,104 @@ export class Delivery {
    * @returns the last outcome; undefined if there is no such instance @throws the signal's reason
    */
   async sendTo(targets: Targets): Promise<Outcome | undefined> {
-    const { host, balancer, isRead, signal } = this.#options;
+    const { host, balancer, signal, timeoutMs } = this.#options;
     signal?.throwIfAborted();
     this.#attemptsLeft = Math.min(ATTEMPTS_MAX, targets.all.length);
-    this.#start(balancer.choose(host, targets, { isRead, tried: this.#tried }));
+    this.#start(targets, false);
+    let failedRetries = 0;
     while (this.#open.length > 0) {
       const attempt = await this.#nextToEnd(targets);
       const outcome = await attempt.outcome;
+      const isCopy = attempt !== this.#open[0];
       this.#open = this.#open.filter((other) => other !== attempt);
-      attempt.record(this.#resultOf(outcome));
-      const isSuccess = outcome.response !== undefined && outcome.response.status < 500;
-      if (isSuccess || signal?.aborted) {
-        const isPrompt = isSuccess && host.monotonicMs() - attempt.sentMs < balancer.lateMs;
-        for (const other of this.#open.splice(0)) cancel(other, isPrompt && other.sentMs < attempt.sentMs);
+      // Another version may lack the route, so a copy's 404 says nothing about the original.
+      const statusLimit = isCopy && timeoutMs === undefined ? 400 : 500;
+      if ((outcome.response?.status ?? Infinity) < statusLimit || signal?.aborted) {
+        for (const other of this.#open.splice(0)) this.#leave(other, isCopy && timeoutMs === undefined);
         return outcome;
       }
-      for (const budget of attempt.budgets) budget.spend(host.monotonicMs());
-      if (outcome.kind === "repeatable" && this.#open.length === 0) this.#retry(targets, attempt, outcome);
-      if (this.#open.length === 0) return outcome;
+      if (this.#isRetry) failedRetries++;
+      if (outcome.kind === "repeatable" && this.#open.length === 0) {
+        this.#isRetry ||= !neverSent(outcome.error);
+        const isAllowed = !this.#isRetry || balancer.budget.allows(host.monotonicMs());
+        // An error response is better than a wait at an ejected instance.
+        if (isAllowed) this.#start(targets, outcome.response !== undefined);
+      }
+      if (this.#open.length === 0) {
+        balancer.budget.spend(failedRetries, host.monotonicMs());
+        return outcome;
+      }
       await discard(outcome);
     }
     return undefined;
   }
 
-  /** Waits for an attempt to end, and meanwhile hedges a read. */
+  /** Waits for an attempt to end, and meanwhile copies a read. */
   async #nextToEnd(targets: Targets): Promise<Attempt> {
-    const { host, isRead, timeoutMs } = this.#options;
+    const { host, balancer, isRead, signal, timeoutMs = Infinity } = this.#options;
+    const waitedMs = (): number => host.monotonicMs() - this.#open.at(-1)!.sentMs;
     for (;;) {
       const ended = Promise.race(this.#open.map((attempt) => attempt.outcome.then(() => attempt)));
-      const waitedMs = host.monotonicMs() - this.#open.at(-1)!.sentMs;
-      const mayHedge = isRead && this.#attemptsLeft > 0 && waitedMs < ATTEMPTS_MAX * timeoutMs;
-      if (!mayHedge) return ended;
-      const checkMs = waitedMs < timeoutMs ? Math.min(CHECK_MS, timeoutMs - waitedMs) : CHECK_MS;
+      if (!isRead || this.#attemptsLeft === 0 || signal?.aborted) return ended;
+      const checkMs = waitedMs() < timeoutMs ? Math.min(CHECK_MS, timeoutMs - waitedMs()) : CHECK_MS;
       const attempt = await within(host, [], undefined, (over) => Promise.race([ended, host.sleep(checkMs, over)]));
       if (attempt) return attempt;
-      this.#hedge(targets);
+      const nowMs = host.monotonicMs();
+      const isTimedOut = waitedMs() >= timeoutMs;
+      const isDue = isTimedOut || this.#open.every(({ target }) => balancer.hasStoppedAnswering(target, nowMs));
+      // In an overload, it takes too long to learn whether a copy has helped, so it is charged in advance.
+      if (isDue && balancer.budget.allows(nowMs) && this.#start(targets, !isTimedOut)) balancer.budget.spend(1, nowMs);
     }
   }
 
-  #hedge(targets: Targets): void {
-    const { host, balancer, timeoutMs, signal } = this.#options;
-    const { timeout: budget } = balancer.budgets;
-    const nowMs = host.monotonicMs();
-    const waitedMs = nowMs - this.#open.at(-1)!.sentMs;
-    const isHung = waitedMs >= balancer.lateMs && this.#open.every(({ target }) => balancer.seemsHung(target, nowMs));
-    const isTimedOut = waitedMs >= timeoutMs;
-    const isDue = isHung || isTimedOut;
-    if (!isDue || signal?.aborted || !budget.allows(nowMs)) return;
-    const target = balancer.choose(host, targets, { isRead: true, tried: this.#tried, changesZone: true, needsHealthy: !isTimedOut });
-    if (target === undefined) return;
-    // In an overload, it takes too long to learn whether a hedge has helped, so it is charged in advance.
-    budget.spend(nowMs);
-    this.#start(target);
-    void this.#open.at(-1)!.outcome.then(({ kind }) => {
-      const hasHelped = kind === "answered" && host.monotonicMs() - nowMs < balancer.lateMs;
-      if (hasHelped) budget.refund(host.monotonicMs());
-    });
-  }
-
-  #retry(targets: Targets, { sentMs }: Attempt, outcome: Outcome): void {
-    const { host, balancer, isRead } = this.#options;
-    const nowMs = host.monotonicMs();
-    const budgets = this.#budgetsAfter(outcome);
-    if (this.#attemptsLeft === 0 || !budgets.every((budget) => budget.allows(nowMs))) return;
-    const changesZone = this.#tried.length > 1 || nowMs - sentMs >= balancer.lateMs;
-    // An error response is better than a wait at a hung instance.
-    const needsHealthy = outcome.response !== undefined;
-    this.#start(balancer.choose(host, targets, { isRead, tried: this.#tried, changesZone, needsHealthy }), budgets);
-  }
-
-  #budgetsAfter({ response, error }: Outcome): readonly RetryBudget[] {
-    const { balancer, path } = this.#options;
-    if (response !== undefined) return balancer.budgets.forStatus(path);
-    // A request that was never sent has caused no load.
-    return neverSent(error) ? [] : [balancer.budgets.connection];
-  }
-
-  #start(target: Target | undefined, budgets: readonly RetryBudget[] = []): void {
-    if (target === undefined) return;
-    const { host, balancer, isRead, signal, upload } = this.#options;
+  /** Begins an attempt. @returns false if none is left, or no instance */
+  #start(targets: Targets, needsHealthy: boolean): boolean {
+    const { host, balancer, isRead, signal } = this.#options;
+    if (this.#attemptsLeft === 0 || signal?.aborted) return false;
+    const target = balancer.choose(host, targets, { isRead, tried: this.#tried, needsHealthy });
+    if (target === undefined) return false;
     this.#tried.push(target);
     this.#attemptsLeft--;
     const mayCompete = isRead && (this.#attemptsLeft > 0 || this.#open.length > 0);
     const cancellation = mayCompete ? new AbortController() : undefined;
     const ended = cancellation && signal ? AbortSignal.any([signal, cancellation.signal]) : (cancellation?.signal ?? signal);
-    const record = upload
-      ? beginUpload(host, balancer, target, upload)
-      : balancer.begin(host, target, { isRead, hasFailedElsewhere: budgets.length > 0 });
-    this.#open.push({ target, sentMs: host.monotonicMs(), record, cancellation, budgets, outcome: this.#send(target, ended) });
+    this.#open.push({ target, sentMs: host.monotonicMs(), cancellation, outcome: this.#send(target, ended) });
+    return true;
   }
 
   async #send(target: Target, signal: AbortSignal | undefined): Promise<Outcome> {
-    const { send, isRead, upload } = this.#options;
+    const { host, balancer, send, isRead, upload } = this.#options;
+    const sentMs = host.monotonicMs();
+    const record = upload ? beginUpload(host, balancer, target, upload) : balancer.begin(host, target, isRead, this.#isRetry);
     try {
       const response = await send(target, signal);
+      record(isOriginUnreachable(response.status) ? "unreachable" : response.status);
       if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return { kind: "answered", response };
       // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
       return { kind: isRead ? "repeatable" : "failed", response };
     } catch (error) {
+      record(signal?.aborted ? "abandoned" : resultOf(error, host.monotonicMs() - sentMs));
       const hasWholeBody = upload?.isReplayable ?? true;
       return { kind: isRead || (neverSent(error) && hasWholeBody) ? "repeatable" : "failed", error };
     }
   }
 
-  #resultOf({ response, error }: Outcome): AttemptResult {
-    if (response !== undefined) return response.status;
-    if (this.#options.signal?.aborted) return "abandoned";
-    return neverSent(error) ? "unreachable" : "broken";
+  /** Ends an attempt whose response is no longer needed. */
+  #leave({ outcome, cancellation }: Attempt, isOvertaken: boolean): void {
+    const { host } = this.#options;
+    const ended = outcome.then(discard);
+    if (!isOvertaken) return cancellation?.abort();
+    const waited = within(host, [], undefined, (over) => Promise.race([ended, host.sleep(OVERTAKEN_MS, over)]));
+    host.background(waited.then(() => cancellation?.abort()));
   }
 }
 
-function cancel({ record, cancellation, outcome }: Attempt, isOvertaken: boolean): void {
-  record(isOvertaken ? "overtaken" : "abandoned");
-  cancellation?.abort();
-  void outcome.then(discard);
+function resultOf(error: unknown, waitedMs: number): AttemptResult {
+  if (!neverSent(error)) return "broken";
+  return waitedMs < CHECK_MS ? "refused" : "unreachable";
 }
 
 /** Frees the connection of a response that nobody will read. */
-export async function discard({ response }: Outcome): Promise<void> {
-  await response?.body?.cancel().catch(() => {}); // it is already closed
+export async function discard(outcome: Outcome | undefined): Promise<void> {
+  await outcome?.response?.body?.cancel().catch(() => {}); // it is already closed
 }

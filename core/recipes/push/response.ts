@@ -33,3 +33,8 @@ const AMBIGUOUS_503 = /cloudflare|cloudfront|envoy|google frontend|heroku/i;
 export function gatewayFailure(status: number, server: string | null | undefined): GatewayFailure | undefined {
   return status === 503 && AMBIGUOUS_503.test(server ?? "") ? "interrupted" : GATEWAY_FAILURES[status];
 }
+
+/** Whether Cloudflare has answered because it got no connection to the server. Other runtimes reject the call in that case. */
+export function isOriginUnreachable(status: number): boolean {
+  return status === 522 || (status > 520 && GATEWAY_FAILURES[status] === "unreachable");
+}

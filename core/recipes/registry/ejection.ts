@@ -1,5 +1,5 @@
 /**
- * The rule for ejection, which pools and services share. Three failures in a row eject a node for ten seconds. That time doubles with each
+ * The rule for ejection in a pool. Three failures in a row eject a node for ten seconds. That time doubles with each
  * recurrence, until a call succeeds. The caller decides what counts as a failure.
  */
 import type { Host } from "../client-port.ts";
@@ -10,15 +10,7 @@ const EJECTED_MS = 10_000;
 const EJECTED_MS_MAX = 320_000;
 
 /** The clock and the log of the client that has made a call. */
-export type EjectionHost = Pick<Host, "monotonicMs" | "log">;
-
-/** A failed call. */
-export interface Failure {
-  /** For the log. */
-  readonly reason: string;
-  /** How many failures it counts as. Default 1. */
-  readonly weight?: number;
-}
+type EjectionHost = Pick<Host, "monotonicMs" | "log">;
 
 /** Whether one node is ejected. Times are on the monotonic clock. */
 export class Ejection {
@@ -37,19 +29,16 @@ export class Ejection {
     this.#subject = subject;
   }
 
-  /** Whether the node was ejected, and no call has succeeded since. */
-  get isUnproven(): boolean {
-    return this.#recurrences > 0;
-  }
-
   isActive(nowMs: number): boolean {
     return nowMs < this.#untilMs;
   }
 
   /** Records a successful call, which ends an ejection. */
   succeeded(host: EjectionHost): void {
-    if (this.isUnproven || this.isActive(host.monotonicMs())) this.end(host, "a call has succeeded");
-    this.#failures = 0;
+    const wasEjected = this.#recurrences > 0 || this.isActive(host.monotonicMs());
+    this.resetFailures();
+    this.#untilMs = -Infinity;
+    if (wasEjected) host.log?.("info", `${this.#subject} is in use again: a call has succeeded`);
   }
 
   /** Records a success that may be older than the ejection, which therefore continues. */
@@ -59,9 +48,8 @@ export class Ejection {
   }
 
   /** Records a failed call. */
-  failed(host: EjectionHost, { reason, weight = 1 }: Failure): void {
-    this.#failures += weight;
-    if (this.#failures < FAILURES_TO_EJECT) return;
+  failed(host: EjectionHost): void {
+    if (++this.#failures < FAILURES_TO_EJECT) return;
     const nowMs = host.monotonicMs();
     this.#failures = 0;
     this.failedMs = nowMs;
@@ -70,18 +58,6 @@ export class Ejection {
     const durationMs = Math.min(EJECTED_MS * 2 ** this.#recurrences++, EJECTED_MS_MAX);
     this.epoch++;
     this.#untilMs = nowMs + durationMs;
-    host.log?.("warn", `${this.#subject} is ejected for ${durationMs / 1_000} s: ${reason}`);
-  }
-
-  /** Lets the node get calls again, although it is still unproven. */
-  expire(): void {
-    this.#untilMs = -Infinity;
-  }
-
-  /** Ends an ejection, and forgets its recurrences. */
-  end(host: EjectionHost, reason: string): void {
-    this.resetFailures();
-    this.expire();
-    host.log?.("info", `${this.#subject} is in use again: ${reason}`);
+    host.log?.("warn", `${this.#subject} is ejected for ${durationMs / 1_000} s: its calls fail`);
   }
 }

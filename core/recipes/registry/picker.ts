@@ -127,7 +127,7 @@ export class Picker {
     const { ejection } = known;
     if (epoch !== undefined && epoch < ejection.epoch) return;
     const mayPredateEjection = epoch === undefined && ejection.isActive(this.#host.monotonicMs());
-    if (!ok) ejection.failed(this.#host, { reason: "its calls fail" });
+    if (!ok) ejection.failed(this.#host);
     else if (mayPredateEjection) ejection.resetFailures();
     else ejection.succeeded(this.#host);
     if (!ok && ejection.isActive(this.#host.monotonicMs())) this.#prepared = undefined;

@@ -1,0 +1,31 @@
+/**
+ * The recent answers of instances, which show how common failures are. A failure is a status from 500, or a failed connection. It is
+ * entered only with the next answer of its instance, so that broken instances do not excuse each other.
+ */
+import type { Rate } from "./chance.ts";
+
+/** A response with a status below 500. */
+export interface Answer {
+  readonly source: object;
+  readonly isClientError: boolean;
+  /** The failures of its instance directly before it. */
+  readonly failures: number;
+  /** When the last of those occurred, or else the answer, on the monotonic clock. */
+  readonly atMs: number;
+}
+
+/** Appends an answer, and drops the oldest beyond the limit. */
+export function remember(answers: Answer[], answer: Answer, limit: number): void {
+  if (answers.push(answer) > limit) answers.shift();
+}
+
+export function failureRate(answers: readonly Answer[], furtherFailures = 0): Rate {
+  const count = answers.reduce((sum, { failures }) => sum + failures, furtherFailures);
+  return { count, total: count + answers.length };
+}
+
+/** The calls that have not succeeded. A status from 400 to 499 is no failure, but no success either. */
+export function errorRate(answers: readonly Answer[]): Rate {
+  const { count, total } = failureRate(answers);
+  return { count: count + answers.filter(({ isClientError }) => isClientError).length, total };
+}
