@@ -20,6 +20,8 @@ export interface PreparedRequest {
   readonly init: RequestInit & { readonly headers: Headers };
   readonly signal: AbortSignal | undefined;
   readonly isSafe: boolean;
+  /** Whether the caller has asked for an error instead of a redirect. */
+  readonly refusesRedirects: () => boolean;
   /** Replaces the body in `init` if that is streamed. */
   readonly upload: Upload | undefined;
 }
@@ -54,13 +56,16 @@ export async function prepareRequest(
   const body = forbidsBody(method) && upload === undefined ? null : await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
   // The edge runtime of Next.js appends the length of a buffer to this header, and then refuses the result.
   if (body !== undefined && "EdgeRuntime" in globalThis) headers.delete("content-length");
-  // A connection refused after a redirect would look as if the write had not been sent.
-  const returnsRedirects = !isSafe || options.gateway !== undefined;
-  // An incoming request on Deno has no redirect mode, which `fetch` takes for "follow".
-  const redirect = returnsRedirects && request.redirect !== "error" ? "manual" : request.redirect;
+  // A gateway reads the mode only after a redirect, because that makes @hono/node-server build a whole `Request`.
+  const redirect = options.gateway ? "manual" : redirectMode(request, isSafe);
+  const refusesRedirects = (): boolean => request.redirect === "error";
   const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
-  return { url, init, signal, isSafe, upload: body === undefined ? upload : undefined };
+  return { url, init, signal, isSafe, refusesRedirects, upload: body === undefined ? upload : undefined };
 }
+
+/** A write does not follow redirects: a connection refused after one would look as if it had not been sent. */
+const redirectMode = ({ redirect }: Request, isSafe: boolean): Request["redirect"] =>
+  isSafe || redirect === "error" ? redirect : "manual";
 
 function newRequest(input: string | URL | Request, given: RequestInit): Request {
   if (typeof input === "string" || input instanceof URL) return new Request(new URL(input, NO_ORIGIN).href, given);

@@ -1,5 +1,6 @@
 /** Sends a request to one instance of a service, once. */
 import type { ClientHost } from "../host.ts";
+import { isRedirect } from "../transport/redirects.ts";
 import { sendOnce } from "../transport/send-once.ts";
 import type { DeliveryOptions } from "./balancer/delivery.ts";
 import type { Targets } from "./balancer/targets.ts";
@@ -21,13 +22,19 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
       const init = { ...request.init, headers: sent, ...streamedBody(request, dropsCopy), signal: signal ?? null };
       return sendOnce((once) => (custom ?? fetch)(sentUrl, once), init, { isCustom, needsLength: true });
     };
-    try {
-      if (options.gateway === undefined) return withDecodedHeaders(await fetchWith(headers, false), headers);
+    const forward = async (): Promise<Response> => {
       const route: Route = { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all };
-      if (!isCustom && canForwardThroughNode(request)) return await forwardThroughNode(request, route, signal);
+      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(request, route, signal);
       const sent = headersForFetch(headers, isCustom);
       // A custom function may clone the request, and read the copies one after the other.
       return publicResponseOfFetch(await fetchWith(sent, !isCustom), route, sent, isCustom);
+    };
+    try {
+      if (options.gateway === undefined) return withDecodedHeaders(await fetchWith(headers, false), headers);
+      const response = await forward();
+      if (!isRedirect(response.status) || !request.refusesRedirects()) return response;
+      await response.body?.cancel();
+      throw new TypeError("fetch failed", { cause: new Error("unexpected redirect") });
     } catch (error) {
       request.upload?.stopAttempt(error);
       throw request.upload?.failure?.error ?? error;

@@ -32,6 +32,14 @@ test("a request with an option of fetch is sent by fetch", async () => {
   expect(await response.text()).toBe("no-cache");
 });
 
+test.each([
+  ["follow", 302],
+  ["error", 502],
+] as const)("a redirect for a request with the mode %s gets %i", async (redirect, status) => {
+  const response = await forward((_, sent) => sent.writeHead(302, { location: "/a" }).end(), { redirect });
+  expect(response.status).toBe(status);
+});
+
 test("a body gets its real length, whatever the header says", async () => {
   const init = { method: "POST", body: "abc", headers: { "content-length": "1" } };
   const response = await forward((request, sent) => request.pipe(sent), init);

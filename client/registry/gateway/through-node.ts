@@ -11,7 +11,7 @@ const KNOWN_OPTIONS: ReadonlySet<string> = new Set(["method", "headers", "body",
 
 /** Whether `forwardThroughNode` may send this request now. */
 export function canForwardThroughNode({ init }: PreparedRequest): boolean {
-  return init.redirect === "manual" && Object.keys(init).every((name) => KNOWN_OPTIONS.has(name)) && mayBypassFetch();
+  return Object.keys(init).every((name) => KNOWN_OPTIONS.has(name)) && mayBypassFetch();
 }
 
 /** Makes one attempt. @throws what `fetch` would throw */

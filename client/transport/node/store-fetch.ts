@@ -4,6 +4,7 @@
  */
 import type { StoreFetch } from "../http-store.ts";
 import type { StoreResponse } from "../process-batches.ts";
+import { followRedirect, isRedirect } from "../redirects.ts";
 import { type Received, exchange } from "./exchange.ts";
 import { builtIn } from "./modules.ts";
 import { mayBypassFetch } from "./untouched-fetch.ts";
@@ -16,7 +17,6 @@ const DEFAULT_HEADERS = {
   pragma: "no-cache",
   "user-agent": "node",
 };
-const REDIRECTS = [301, 302, 303, 307, 308];
 
 const decoder = /* @__PURE__ */ new TextDecoder();
 
@@ -31,19 +31,9 @@ async function nodeFetch(url: URL, init: RequestInit): Promise<StoreResponse> {
   const body = typeof init.body === "string" ? builtIn("buffer").Buffer.from(init.body) : (init.body as Uint8Array | undefined);
   const received = await exchange(url, { method, headers, body, signal });
   const { statusCode, headers: fields } = received.message;
-  if (!REDIRECTS.includes(statusCode) || fields["location"] === undefined) return new NodeResponse(received);
+  if (!isRedirect(statusCode) || fields["location"] === undefined) return new NodeResponse(received);
   received.body.close();
-  return follow(url, new URL(fields["location"], url), statusCode, { ...init, headers });
-}
-
-/** Takes the first step of a redirect by the rules of `fetch`, which takes the others. */
-function follow(from: URL, to: URL, status: number, init: RequestInit): Promise<Response> {
-  if (!/^https?:$/.test(to.protocol)) throw new TypeError("fetch failed", { cause: new Error("a redirect must lead to an HTTP address") });
-  const headers = new Headers(init.headers);
-  if (to.origin !== from.origin) headers.delete("authorization");
-  const becomesGet = status === 303 ? init.method !== "HEAD" : status < 303 && init.method === "POST";
-  if (becomesGet) headers.delete("content-type");
-  return fetch(to.href, { ...init, headers, ...(becomesGet && { method: "GET", body: null }) });
+  return followRedirect(url, new URL(fields["location"], url), statusCode, { ...init, headers });
 }
 
 class NodeResponse implements StoreResponse {
