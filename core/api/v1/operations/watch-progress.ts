@@ -4,6 +4,25 @@ import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchOptions, Watcher } from "../../../store/watch/watcher.ts";
 import type { Call } from "../framework/operation.ts";
 
+type WatchedParts = Pick<StoreView, "auth" | "watch" | "revision">;
+
+/** A store whose watches are opened by another function. */
+class ObservedStore implements WatchedParts {
+  readonly auth: StoreView["auth"];
+  readonly watch: StoreView["watch"];
+  readonly #store: StoreView;
+
+  constructor(store: StoreView, watch: StoreView["watch"]) {
+    this.auth = store.auth;
+    this.watch = watch;
+    this.#store = store;
+  }
+
+  get revision(): number {
+    return this.#store.revision;
+  }
+}
+
 export class WatchProgress {
   /** To be used for this one watch. Its reader must send each batch before it requests the next. */
   readonly watching: Pick<Call, "member" | "store">;
@@ -17,13 +36,7 @@ export class WatchProgress {
     this.#store = member.store;
     this.#onCaughtUp = onCaughtUp;
     // A watch uses only these parts of its member.
-    const observed: Pick<StoreView, "auth" | "watch" | "revision"> = {
-      auth: member.store.auth,
-      watch: (options) => this.#open(options),
-      get revision() {
-        return member.store.revision;
-      },
-    };
+    const observed: WatchedParts = new ObservedStore(member.store, (options) => this.#open(options));
     this.watching = { member, store: store.through({ store: observed, readBarrier: () => member.readBarrier() } as Member) };
   }
 
