@@ -93,7 +93,7 @@ describe("a new process", () => {
   async function run(url: string, env: NodeJS.ProcessEnv, before = ""): Promise<string> {
     const script = `${before}
       const { openStore } = await import(${JSON.stringify(import.meta.resolve("../../client/connect.ts"))});
-      const { store } = openStore({ url: "${url}", retry: { attempts: 1, attemptMs: 60_000 } });
+      const { store } = openStore({ url: "${url}", retry: { attempts: 1, attemptMs: 30_000 } });
       const transport = await store.call({ method: "GET", path: "/", decode: String }).catch((error) => error.reason);
       console.log(transport, process.moduleLoadList.some((name) => name.includes("undici")));`;
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script], { env });
@@ -127,6 +127,11 @@ describe("a new process", () => {
     });
     expect(await run(url, { NODE_USE_ENV_PROXY: "1", HTTPS_PROXY: proxy.url, NODE_EXTRA_CA_CERTS: authority.cert })).toBe("fetch true");
     expect(tunnels).toEqual([url]);
+  });
+
+  test("does not wait for the fake timers of node:test", async () => {
+    const fake = 'process.getBuiltinModule("node:test").mock.timers.enable({ apis: ["setImmediate"] });';
+    expect(await run((await serveForTest(nameTransport)).url, {}, fake)).toBe("fetch true");
   });
 
   test("uses fetch if a mock has replaced the requests of node:http", async () => {

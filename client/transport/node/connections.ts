@@ -2,8 +2,8 @@
  * The connections that are kept between requests. A write that meets one which the server has closed has an unknown outcome, so they are
  * kept no longer than by `fetch`, and are checked before each use. Node's global agents do neither, and programs configure them for others.
  */
-import { hostDefer } from "../request-context.ts";
 import { type Agent, type IncomingMessage, type Socket, builtIn } from "./modules.ts";
+import { nodeImmediate } from "./untouched-fetch.ts";
 
 /** How long a connection is kept if the server does not state its own timeout. These four times are those of `fetch`. */
 const IDLE_MS = 4_000;
@@ -23,7 +23,7 @@ const agents: { http?: Agent; https?: Agent } = {};
 
 /** Resolves when the event loop has read from all sockets, so that it is known which of them a server has closed in the meantime. */
 export function untilPolled(): Promise<void> {
-  const defer = hostDefer()!;
+  const defer = nodeImmediate()!;
   // The first may run before the next poll.
   return new Promise((resolve) => defer(() => defer(resolve)));
 }

@@ -2,7 +2,7 @@
  * Decides whether a request may bypass Node's `fetch`. It may only if the program cannot tell: mocks, proxies and tracers that rely on
  * `fetch` must get every request. Each check recognizes Node's default, so whatever is unknown, also in a later Node, leads to `fetch`.
  */
-import { hostDefer } from "../request-context.ts";
+import type { Defer } from "../request-context.ts";
 import { builtIn, isNode } from "./modules.ts";
 
 /** Where undici keeps the global dispatcher: up to its version 7, and since. They are unset until something loads it. */
@@ -19,13 +19,20 @@ interface Dispatcher {
 const globals = globalThis as unknown as Readonly<Record<symbol, Dispatcher | undefined>>;
 /** The functions and dispatchers that have been examined, and whether each is the default. */
 const verdicts = /* @__PURE__ */ new WeakMap<object, boolean>();
+let immediate: Defer | undefined;
+
+/** Node's `setImmediate`, kept from its first use. undefined while a test has only offered a fake one, which would hold back requests. */
+export function nodeImmediate(): Defer | undefined {
+  const { setImmediate: current } = globalThis as { readonly setImmediate?: Defer };
+  return (immediate ??= isNodeFunction(current, "new Immediate(") ? current : undefined);
+}
 
 /** Whether the next request may use `node:http`. A program can replace or observe `fetch` at any time, so this is asked for each. */
 export function mayBypassFetch(): boolean {
   if (!isNode() || !isNodeFunction(globalThis.fetch, "internal/deps/undici/undici")) return false;
   // A mock of `node:http`, such as nock 13, may refuse requests that it has never seen before.
   if (!isNodeFunction(builtIn("http").ClientRequest, "function ClientRequest(")) return false;
-  const hasFakeTimers = hostDefer() === undefined;
+  const hasFakeTimers = nodeImmediate() === undefined;
   const isObserved = CHANNELS.some((name) => builtIn("diagnostics_channel").hasSubscribers(name));
   return !hasFakeTimers && !isObserved && hasDefaultDispatcher();
 }
