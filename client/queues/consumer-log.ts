@@ -9,12 +9,16 @@ const FRAME = /^\s+at |@.*:\d+$/;
 
 /** Logs why a message has failed, with the stack, which the store does not keep. */
 export function logFailedMessage(host: Pick<Host, "log">, error: unknown, delivery: Delivery): void {
-  const { message, queue, signal, isOver } = delivery;
+  const { message, queue, signal } = delivery;
   const subject = `delivery ${message.deliveries} of the message ${message.id} of the queue ${JSON.stringify(queue)}`;
-  const isLost = signal.aborted;
-  if (isLost && error === signal.reason) return host.log?.("warn", `${subject} ${LOST}`);
-  const failed = isOver && !isLost ? "has failed after it had acknowledged or returned the message" : "has failed";
-  host.log?.("warn", `${subject} ${failed}: ${formatThrown(error)}`);
+  const isOnlyLost = signal.aborted && error === signal.reason;
+  host.log?.("warn", `${subject} ${isOnlyLost ? LOST : `${describeFailure(delivery)}: ${formatThrown(error)}`}`);
+}
+
+function describeFailure({ isSettled, isOver, signal }: Delivery): string {
+  if (isSettled) return "has failed after it had acknowledged or returned the message";
+  const wasProcessed = isOver && !signal.aborted;
+  return wasProcessed ? "could not be acknowledged, and may be repeated" : "has failed";
 }
 
 function formatThrown(thrown: unknown): string {

@@ -24,6 +24,7 @@ export class Delivery {
   readonly #lost = new AbortController();
   readonly #over = new AbortController();
   #receipt: string;
+  #isSettled = false;
   #validUntil: number;
   /** When the current receipt was first sent to be extended. A retry may get the result of that request. */
   #extendingSince: number | undefined;
@@ -50,6 +51,11 @@ export class Delivery {
     return this.#over.signal.aborted;
   }
 
+  /** @internal Whether the store has confirmed that the message was acknowledged or returned. */
+  get isSettled(): boolean {
+    return this.#isSettled;
+  }
+
   /** @internal */
   get queue(): string {
     return this.#name;
@@ -73,7 +79,9 @@ export class Delivery {
   pauseExtensions(isAcknowledged: Promise<boolean>): Promise<unknown> {
     const earlier = this.#moving;
     void this.#move(async () => {
-      if (await isAcknowledged) this.stop();
+      if (!(await isAcknowledged)) return;
+      this.#isSettled = true;
+      this.stop();
     });
     return earlier;
   }
@@ -81,6 +89,7 @@ export class Delivery {
   /** Acknowledges the message. @throws QuorateError `receiptExpired` if it is too late */
   async ack(options: CallOptions = {}): Promise<void> {
     await this.#ended(() => acknowledge(this.#context, this.#name, this.#receipt, options));
+    this.#isSettled = true;
   }
 
   /** Ends the work without acknowledging the message. @returns the final receipt, for the next take to acknowledge */
@@ -92,6 +101,7 @@ export class Delivery {
   /** Returns the message to the queue. @throws QuorateError `receiptExpired`, `badField` */
   async reject(options: RejectOptions = {}): Promise<void> {
     await this.#ended(() => rejectMessage(this.#context, this.#name, this.#receipt, options));
+    this.#isSettled = true;
   }
 
   /** Extends the visibility timeout, counted from now. @throws QuorateError `receiptExpired`, `badField` */

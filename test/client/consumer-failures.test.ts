@@ -30,6 +30,18 @@ test("the log names the queue, the message, the error, its cause and where it wa
   expect(lines.map((line) => line.split("\n").slice(0, 2))).toEqual([[`quorate: ${summary}`, expect.stringContaining("at sendMail")]]);
 });
 
+test("a message that was processed, but not acknowledged, is logged as such", async () => {
+  const stop = new AbortController();
+  const { q: own, network } = store.client();
+  await store.run(q.queue("cut").put(""));
+  const handle = async (): Promise<void> => {
+    network.partition();
+    stop.abort();
+  };
+  await store.run(own.queue("cut").consume(handle, { signal: stop.signal }));
+  expect(lines).toContainEqual(expect.stringContaining('"cut" could not be acknowledged, and may be repeated'));
+});
+
 test("onError replaces the log", async () => {
   const errors: unknown[] = [];
   await store.run(q.queue("handled").put(""));

@@ -7,6 +7,11 @@ const NAMED_WITHIN_MS = 10_000;
 /** What a sequence and a reader log about their lost state. The tests of their pages, and lost-data.test.ts, check that. */
 const ABOUT_RESTORE = /restored from a backup|a restore or a deletion|may have lost its data/;
 
+/** A consumer logs each message that it has processed in vain. consumer-failures.test.ts checks that. */
+const ABOUT_MESSAGE = /could not be acknowledged/;
+
+const isCheckedElsewhere = (text: string): boolean => ABOUT_RESTORE.test(text) || ABOUT_MESSAGE.test(text);
+
 interface Period {
   readonly beganMs: number;
   readonly endedMs: number;
@@ -28,7 +33,7 @@ export function checkOutageLines(world: World, programs: readonly Program[], { o
     return last.atMs < period.endedMs ? "logs the end of the outage too early" : undefined;
   };
   return [...new Set(programs.map(({ process }) => process.domain))].flatMap((domain) => {
-    const problem = check(world.lines.filter(({ text }) => text.includes(domain) && !ABOUT_RESTORE.test(text)));
+    const problem = check(world.lines.filter(({ text }) => text.includes(domain) && !isCheckedElsewhere(text)));
     return problem === undefined ? [] : `${domain}: ${problem}`;
   });
 }
@@ -39,7 +44,7 @@ export function checkBackgroundLines(world: World, programs: readonly Program[],
   if (expected === undefined) return [];
   return programs.flatMap(({ title, handle, context, process }) => {
     const own = world.lines.filter(({ text }) => text.includes(context.name) && !text.includes(process.domain));
-    const lines = own.filter(({ text }) => !ABOUT_RESTORE.test(text));
+    const lines = own.filter(({ text }) => !isCheckedElsewhere(text));
     // A member of a group has two kinds of work: its registration and its watch.
     const isRepeated = new Set(lines.map(({ text }) => text)).size < lines.length;
     const levels = [...new Set(lines.map(({ level }) => level))].join();
