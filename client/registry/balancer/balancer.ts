@@ -12,6 +12,9 @@ import { type Target, TargetGroup, type Targets } from "./targets.ts";
 /** How suitable an instance is for a request. The lowest rank is chosen. */
 const RANK = { healthy: 0, inFailedZone: 1, full: 2, ejected: 3 } as const;
 
+/** How long an ejected instance waits for a read to test it, before a write does. Only a read can be repeated. */
+const WRITE_DELAY_MS = 2_000;
+
 /** What an attempt needs from its instance. */
 export interface Choice {
   readonly isRead: boolean;
@@ -109,9 +112,9 @@ export class Balancer {
 
   #rank(host: Host, target: Target, { isRead, tried }: Choice, nowMs: number): number {
     if (tried.some(({ url }) => url === target.url)) return Infinity;
-    // A read is the better test, because it can be repeated. A request that has failed already is no test at all.
-    const pauses = tried.length > 0 ? Infinity : isRead ? 1 : 2;
-    if (this.#healthsOf(target, isRead).some((health) => health.isEjected(host, nowMs, pauses))) return RANK.ejected;
+    // A request that has failed already must not be the test of an ejected instance.
+    const delayMs = tried.length > 0 ? Infinity : isRead ? 0 : WRITE_DELAY_MS;
+    if (this.#healthsOf(target, isRead).some((health) => health.isEjected(host, nowMs, delayMs))) return RANK.ejected;
     if (this.#instances.get(target.url)?.concurrency.isFull(nowMs)) return RANK.full;
     const hasFailedTwiceInZone = tried.filter(({ instance }) => instance.zone === target.instance.zone).length >= 2;
     return hasFailedTwiceInZone ? RANK.inFailedZone : RANK.healthy;

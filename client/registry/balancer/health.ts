@@ -73,8 +73,8 @@ export class Health {
     return this.#ifOthersDoBetter(this.#silent(nowMs), nowMs) !== undefined;
   }
 
-  /** @param pauses how many pauses must have passed before this request may be the test */
-  isEjected(host: Host, nowMs: number, pauses: number): boolean {
+  /** @param delayMs how long after the end of a pause this request may be the test */
+  isEjected(host: Host, nowMs: number, delayMs: number): boolean {
     const trouble = this.#ifOthersDoBetter(this.#failing(nowMs) ?? this.#silent(nowMs), nowMs);
     if (trouble === undefined) return false;
     const lastedMs = this.#sentMs - Math.max(trouble.sinceMs, this.#lastResortMs);
@@ -84,7 +84,7 @@ export class Health {
       host.log?.("warn", `${this.#subject} is ejected: ${trouble.reason}`);
     }
     const pauseMs = trouble.pauseMs ?? Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, lastedMs));
-    return nowMs - this.#sentMs < pauses * pauseMs;
+    return nowMs - this.#sentMs < pauseMs + delayMs;
   }
 
   /** Records that all instances are ejected. Their pauses start again, so that the first to recover does not stay alone. */

@@ -135,7 +135,7 @@ describe("a streamed upload", () => {
     ["caller", "near 0"],
     ["instance", "far 0"],
   ])("that waits for the %s sends other writes to %s", async (slow, expected) => {
-    await store.run(forward());
+    for (let count = 0; count < 64; count++) await store.run(forward()); // a silence is judged by the instance's past
     if (slow === "instance") store.serve(NEAR, () => new Promise(() => {}));
     const callers = new AbortController();
     const calls = Promise.allSettled([1, 2, 3].map(() => startUpload({ signal: callers.signal }).call));
