@@ -268,7 +268,8 @@ export class Keys<T, In = T> {
           yield { kind: "reset", entries, revision };
           from = revision;
         }
-        for await (const { events, revision } of store.watch({ ...keysUnder(this.#start), startRevision: from + 1, signal, onFollowing })) {
+        const request = { ...keysUnder(this.#start), startRevision: from + 1, resumes: true, signal, onFollowing };
+        for await (const { events, revision } of store.watch(request)) {
           yield { kind: "changes", changes: await Promise.all(events.map((event) => this.#change(event))), revision };
           from = revision;
         }

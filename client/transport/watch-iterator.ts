@@ -58,6 +58,8 @@ class ReconnectingWatch {
   #nextRevision: number;
   /** Whether the token has been replaced since the store last sent something. */
   #hasRenewed = false;
+  /** Whether it has continued before its `startRevision`, because the v1 API does not wait for a future one. */
+  #hasBegunEarly = false;
   /** When the current connection was requested. */
   #openedMs = 0;
   #isFollowing: boolean | undefined;
@@ -68,6 +70,11 @@ class ReconnectingWatch {
     this.#watched = watched;
     this.#policy = new WatchPolicy(watched.endpoints);
     this.#nextRevision = request.startRevision;
+  }
+
+  /** Whether a store that is behind the watch may only not have reached its start yet. */
+  get #isWaitingForStart(): boolean {
+    return this.#request.resumes !== true && this.#nextRevision <= this.#request.startRevision;
   }
 
   async *batches(left: AbortSignal): AsyncGenerator<WatchBatch, void, void> {
@@ -131,7 +138,9 @@ class ReconnectingWatch {
       if (!step?.events) continue;
       this.#policy.onProgress();
       this.#nextRevision = step.revision! + 1;
-      if (step.events.length > 0) yield step as WatchBatch;
+      const { startRevision } = this.#request;
+      const events = this.#hasBegunEarly ? step.events.filter(({ kv }) => kv.modRevision >= startRevision) : step.events;
+      if (events.length > 0) yield { ...step, events } as WatchBatch;
     }
     return "end";
   }
@@ -142,7 +151,7 @@ class ReconnectingWatch {
    */
   async #checkRevision(memberRevision: number, signal: AbortSignal): Promise<void> {
     const known = this.#nextRevision - 1;
-    if (memberRevision >= known || this.#request.waitsForStart) return;
+    if (memberRevision >= known || this.#isWaitingForStart) return;
     const revision = await this.#watched.readRevision(signal);
     if (revision < known) throw errCompacted({ compactRevision: revision });
   }
@@ -179,6 +188,11 @@ class ReconnectingWatch {
       return status.failed(error);
     }
     status.responded(this.#openedMs);
+    if (this.#isWaitingForStart && hasLostRevision(error, this.#request.startRevision - 1)) {
+      connection.hasReceived = this.#hasBegunEarly = true;
+      this.#nextRevision = Number(error.details["compactRevision"]) + 1;
+      return;
+    }
     if (hasLostRevision(error, this.#nextRevision - 1)) {
       const message = `the store at ${status.url} is behind a revision that a reader knows, so it may have lost its data: reading it again`;
       this.#host.warn?.(message, message);

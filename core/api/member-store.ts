@@ -379,21 +379,21 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
   readonly #pause: () => Promise<void>;
   readonly #close = (): void => this.#reader.close();
   readonly #signal: AbortSignal | undefined;
-  /** Set until the first batch, if the watch starts after a revision that the member does not have. */
+  /** Set until the first batch, if the watch resumes after a revision that the member does not have. */
   #checkStart: (() => Promise<void>) | undefined;
   /** Whether the last batch was large or slow to find. A watch that replays history may have many more ready. */
   #wasLarge = false;
   /** Whether it is scanning past changes, rather than waiting for new ones. */
   isBusy = false;
 
-  constructor(member: Member, { signal, ...options }: WatchRequest, pause: () => Promise<void>) {
+  constructor(member: Member, { signal, resumes, ...options }: WatchRequest, pause: () => Promise<void>) {
     const { key, end } = options;
     this.#open = () => new WatchReader(member.store, { ...options, range: { key, end } });
     this.#reader = this.#open();
     this.#pause = pause;
     this.#signal = signal;
     const known = options.startRevision - 1;
-    if (known > member.store.revision) this.#checkStart = () => checkRevisionExists(member, known, signal);
+    if (resumes && known > member.store.revision) this.#checkStart = () => checkRevisionExists(member, known, signal);
     if (signal?.aborted) this.#reader.close();
     signal?.addEventListener("abort", this.#close);
   }

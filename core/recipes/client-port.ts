@@ -44,8 +44,11 @@ export interface ReadOptions extends CallOptions {
 export interface WatchRequest extends KeyRange, CallOptions {
   /** The first revision to deliver, at least 1. */
   startRevision: number;
-  /** @internal With etcd's API: wait for a `startRevision` that is ahead of the store, instead of taking that for lost data. */
-  waitsForStart?: boolean;
+  /**
+   * Whether the revision before `startRevision` is known to have existed. A store without it has then lost its data, and the watch fails as
+   * `compacted`. Default: the watch waits for a future revision.
+   */
+  resumes?: boolean;
   /** Omit the events of puts. */
   noPut?: boolean;
   /** Omit the events of deletions. */

@@ -74,7 +74,7 @@ export async function* follow(
       yield { ...seen, isKnown: from !== undefined, events: [] };
       from = undefined;
       try {
-        const request = { ...rangeOf(keys), startRevision: seen.revision + 1, prevKv: true, signal, onFollowing };
+        const request = { ...rangeOf(keys), startRevision: seen.revision + 1, resumes: true, prevKv: true, signal, onFollowing };
         for await (const { events } of context.store.watch(request)) yield* byRevision(events);
       } catch (error) {
         if (!isCompacted(error)) throw error;

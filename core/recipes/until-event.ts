@@ -29,7 +29,7 @@ export async function untilEvent(
   const over = new AbortController();
   const unlink = whenAborted(signal, () => over.abort());
   const first = async ({ isEnd, ...range }: Expected): Promise<void> => {
-    for await (const { events } of store.watch({ ...range, startRevision: revision + 1, signal: over.signal })) {
+    for await (const { events } of store.watch({ ...range, startRevision: revision + 1, resumes: true, signal: over.signal })) {
       if (isEnd?.(events) ?? true) return;
     }
   };

@@ -128,16 +128,17 @@ describe("after the store has lost its data", () => {
     expect((await settings.otherThan(old)).variables).toEqual({ BANNER: "new" });
   });
 
-  test("a watch of etcd's API can wait for its start, as that of the CLI does", async () => {
-    const { q, signal } = await replaceableStore(etcdWire());
+  test.each(WIRES)("a watch of the store with %s still waits for a future revision", async (_, wire) => {
+    const { q, signal } = await replaceableStore(wire());
     const startRevision = (await q.kv.put("a", "")) + 3;
-    let onFollowing = (): void => {};
-    const following = new Promise<void>((resolve) => (onFollowing = resolve));
-    const request = { ...oneKey(ascii("a")), startRevision, waitsForStart: true, signal, onFollowing };
+    let onFollowing = (_isFollowing: boolean): void => {};
+    const following = new Promise<void>((resolve) => (onFollowing = (isFollowing) => void (isFollowing && resolve())));
+    const request = { ...oneKey(ascii("a")), startRevision, signal, onFollowing };
     const first = q.store.watch(request)[Symbol.asyncIterator]().next();
     await Promise.race([following, first]);
     for (const value of "123") await q.kv.put("a", value);
-    expect((await first).value).toMatchObject({ revision: startRevision });
+    expect((await first).value).toMatchObject({ events: [{ kv: { value: "3" } }] });
+    expect(lines).toEqual([]);
   });
 
   test("a poll without a wait is refused", async () => {

@@ -132,7 +132,7 @@ export function follow(
         onState(undefined);
         if (gap !== undefined) onGap(gap);
         gap = undefined;
-        for await (const batch of watchStore().watch({ ...range, startRevision: from + 1, signal: attempt })) {
+        for await (const batch of watchStore().watch({ ...range, startRevision: from + 1, resumes: true, signal: attempt })) {
           onBatch(batch);
           from = batch.revision;
         }

@@ -75,7 +75,7 @@ export async function* followFirst(
       // While the queue has a head, only its changes matter; otherwise the first key that is created.
       const range = first === undefined ? keysUnder(prefix) : oneKey(first.key);
       try {
-        for await (const { events } of store.watch({ ...range, startRevision: seen.revision + 1, signal })) {
+        for await (const { events } of store.watch({ ...range, startRevision: seen.revision + 1, resumes: true, signal })) {
           const end = first === undefined ? 0 : events.findIndex(({ type }) => type === "delete");
           for (const { kv } of end < 0 ? events : events.slice(0, end)) {
             last = kv.modRevision;

@@ -274,7 +274,7 @@ export async function* subscribe(context: RecipeContext, name: string, options: 
     for (let isSure = cursor !== 0; !signal?.aborted; isSure = true) {
       if (isSure) {
         try {
-          const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, noDelete: true, signal };
+          const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, resumes: true, noDelete: true, signal };
           for await (const { events, revision } of context.store.watch(watching)) {
             for (const { kv } of events) yield { kind: "event", ...eventIn(kv, name) };
             cursor = revision;

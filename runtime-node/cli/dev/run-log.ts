@@ -16,7 +16,8 @@ export async function logRuns(namespace: Cluster, consoleUrl: string, log: (line
   while (!signal.aborted) {
     const { header } = await namespace.call<StatusReply>("maintenance/status", {}, { repeatable: true, signal });
     try {
-      for await (const { events } of namespace.store.watch({ ...RECIPE_KEYS, startRevision: Number(header?.revision ?? 0) + 1, signal })) {
+      const request = { ...RECIPE_KEYS, startRevision: Number(header?.revision ?? 0) + 1, resumes: true, signal };
+      for await (const { events } of namespace.store.watch(request)) {
         const written = events.filter(({ type }) => type !== "delete").map(({ kv }) => kv);
         for (const { key, value, modRevision } of written) {
           const queue = queueOfAttempts(key);

@@ -178,7 +178,7 @@ export class Mirror {
     let wake = (): void => {};
     let isOver = false;
     const receive = async (): Promise<void> => {
-      const watching = { ...this.sourceRange, startRevision: revision + 1, signal: over.signal };
+      const watching = { ...this.sourceRange, startRevision: revision + 1, resumes: true, signal: over.signal };
       for await (const { events } of this.source.context.store.watch(watching)) {
         received.push(...events);
         wake();

@@ -101,7 +101,7 @@ function rangeOf({ key, prefix, from, to }: Keys): KeyRange {
 
 function requestOf(params: WatchParams, startRevision: number, signal: AbortSignal): WatchRequest {
   const { noPut, noDelete, prev } = params;
-  return { ...rangeOf(params), startRevision, noPut, noDelete, prevKv: prev, signal };
+  return { ...rangeOf(params), startRevision, resumes: true, noPut, noDelete, prevKv: prev, signal };
 }
 
 /** Checks a watch before anything is sent, so that a refusal comes first. @throws QuorateError badField, permissionDenied, … */

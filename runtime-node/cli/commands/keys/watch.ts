@@ -133,7 +133,7 @@ async function follow({ cluster, print, signal }: Run, { key, end, command, flag
     key: bytesOf(range.key),
     end: range.range_end === undefined ? EMPTY : bytesOf(range.range_end),
     startRevision,
-    waitsForStart: rev > Number(header.revision ?? 0) + 1, // as in etcdctl
+    resumes: rev <= Number(header.revision ?? 0) + 1, // like etcdctl, it waits for a future revision
     prevKv: flags.prevKv === true,
     signal,
   };
