@@ -110,6 +110,22 @@ describe("a kept connection", () => {
     expect(new Set(sockets).size).toBeLessThanOrEqual(2);
   });
 
+  // `fetch` keeps such connections.
+  if (mayBypassFetch())
+    test("is not used for the retry of a request that another one has left unanswered", async () => {
+      const [seen, forgotten] = [new Set<Socket>(), new Set<Socket>()];
+      const caller = new AbortController();
+      const { url } = await serveForTest((request, response) => {
+        seen.add(request.socket);
+        if (forgotten.has(request.socket) && !caller.signal.aborted) return caller.abort();
+        response.setHeader("keep-alive", "timeout=600").end(forgotten.has(request.socket) ? "forgotten" : "new");
+      });
+      await Promise.all([1, 2, 3].map(() => write(url)));
+      for (const socket of seen) forgotten.add(socket);
+      await expect(write(url, { signal: caller.signal })).rejects.toThrow("aborted");
+      expect(await write(url)).toBe("new");
+    });
+
   test("is not reused if the server's timeout leaves no margin", async () => {
     const { url, sockets } = await start("timeout=2");
     for (let count = 0; count < 3; count++) await write(url);

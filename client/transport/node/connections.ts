@@ -18,6 +18,8 @@ interface Lifetime {
   readonly untilMs: number;
 }
 
+type Address = Parameters<Agent["getName"]>[0];
+
 const lifetimes = /* @__PURE__ */ new WeakMap<Socket, Lifetime>();
 const agents: { http?: Agent; https?: Agent } = {};
 
@@ -29,15 +31,28 @@ export function untilPolled(): Promise<void> {
 }
 
 /** Returns the agent for a request that starts now. The connection that it would reuse is open, and has not been idle for too long. */
-export function agentFor(scheme: "http" | "https", address: { readonly host: string; readonly port: string }): Agent {
+export function agentFor(scheme: "http" | "https", address: Address): Agent {
   const agent = (agents[scheme] ??= createAgent(scheme));
   const name = agent.getName(address);
   for (;;) {
     const next = agent.freeSockets[name]?.at(-1);
     if (next === undefined || isUsable(next)) return agent;
-    next.destroy();
-    next.emit("agentRemove"); // otherwise it stays listed until it has closed
+    remove(next);
   }
+}
+
+/**
+ * Closes the kept connections to an address that have not been used since a time on the wall clock. Call it if a request on a kept one
+ * got no response: a NAT that has forgotten that connection has forgotten the others too, and each retry would wait at another.
+ */
+export function closeUnusedSince(agent: Agent, address: Address, sinceMs: number): void {
+  const isUnused = (socket: Socket): boolean => lifetimes.get(socket)!.untilMs - lifetimes.get(socket)!.idleMs <= sinceMs;
+  for (const socket of agent.freeSockets[agent.getName(address)]?.filter(isUnused) ?? []) remove(socket);
+}
+
+function remove(socket: Socket): void {
+  socket.destroy();
+  socket.emit("agentRemove"); // otherwise it stays listed until it has closed
 }
 
 /** Notes how long the connection of a response may be kept. Call it when the response has ended. */

@@ -3,7 +3,7 @@
  * decompresses nothing, and never repeats or redirects a request. Its timeouts and errors are those of `fetch`: see never-sent.ts.
  */
 import { whenAborted } from "../../../core/recipes/when-aborted.ts";
-import { agentFor, noteLifetime, untilPolled } from "./connections.ts";
+import { agentFor, closeUnusedSince, noteLifetime, untilPolled } from "./connections.ts";
 import { type ClientRequest, type IncomingMessage, builtIn } from "./modules.ts";
 import { ReceivedBody } from "./received-body.ts";
 
@@ -28,11 +28,12 @@ export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> 
   const { body, signal } = outgoing;
   await untilPolled();
   signal?.throwIfAborted();
-  const request = openRequest(url, outgoing);
+  const { request, closeOthers } = openRequest(url, outgoing);
   return new Promise((resolve, reject) => {
     let received: ReceivedBody | undefined;
     let connectTimer: ReturnType<typeof setTimeout> | undefined;
     const stop = (error: unknown): void => {
+      if (received === undefined && request.reusedSocket) closeOthers();
       reject(error as Error);
       received?.fail(error);
       request.destroy();
@@ -71,14 +72,25 @@ export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> 
   });
 }
 
-function openRequest(url: URL, { method, headers: given, body }: Outgoing): ClientRequest {
+/** @returns also a function that closes the connections which stay idle during the request */
+function openRequest(url: URL, { method, headers: given, body }: Outgoing): { request: ClientRequest; closeOthers: () => void } {
   const scheme = url.protocol === "https:" ? "https" : "http";
   const address = { host: url.hostname.replace(/^\[|\]$/g, ""), port: url.port || (scheme === "https" ? "443" : "80") };
   const headers = framed(given, body);
   const path = url.pathname + url.search;
   const agent = agentFor(scheme, address);
   // Not `http.request`, which libraries wrap to send everything through their proxy.
-  return new (builtIn("http").ClientRequest)({ ...address, protocol: url.protocol, method, path, headers, agent, timeout: SILENCE_MS });
+  const request = new (builtIn("http").ClientRequest)({
+    ...address,
+    protocol: url.protocol,
+    method,
+    path,
+    headers,
+    agent,
+    timeout: SILENCE_MS,
+  });
+  const startMs = Date.now();
+  return { request, closeOthers: () => closeUnusedSince(agent, address, startMs) };
 }
 
 /** States how the body ends. A length that differs from it would corrupt the next request on the connection. */

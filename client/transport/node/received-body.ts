@@ -6,6 +6,9 @@ const UNREAD_BYTES_MAX = 64 * 1024;
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
+/** Like `fetch`, it closes the connection of a stream that a program has dropped. Nothing else would, because it is paused. */
+let droppedStreams: FinalizationRegistry<() => void> | undefined;
+
 /** It can be read once, in one of three ways. */
 export class ReceivedBody {
   /** Closes the connection, unless the response has ended. */
@@ -60,7 +63,9 @@ export class ReceivedBody {
       controller.close();
       controller.byobRequest?.respond(0);
     };
-    return new ReadableStream({ type: "bytes", pull, cancel: this.close });
+    const stream = new ReadableStream({ type: "bytes", pull, cancel: this.close });
+    (droppedStreams ??= new FinalizationRegistry((close) => close())).register(stream, this.close);
+    return stream;
   }
 
   /** @returns undefined at the end */
