@@ -61,7 +61,7 @@ export async function announceService(
   return { id, ttlSeconds, secret: secret ?? entered.secret!, revision: entered.revision };
 }
 
-/** Removes an announced instance, if it is listed. @throws QuorateError `conflict` if it has another secret */
+/** Removes an announced instance. If it has expired, callers stop using it. @throws QuorateError `conflict` if it is listed with another secret */
 export async function withdrawService(
   context: RecipeContext,
   name: string,

@@ -16,7 +16,18 @@ const UNANSWERED_MAX = 3;
 const CLIENT_ERRORS_MIN = 10;
 const RUN_MS_MIN = 10_000;
 
-/** Calls in a row with the same kind of result. Times are on the monotonic clock. */
+/** How many of the paths that have succeeded are remembered, and how much of each. */
+const PATHS_MAX = 32;
+const PATH_LENGTH_MAX = 256;
+
+/** The result of an attempt. Times are on the monotonic clock. */
+export interface Call {
+  readonly result: AttemptResult;
+  readonly path: string;
+  readonly atMs: number;
+}
+
+/** Calls in a row with the same kind of result. */
 interface Run {
   readonly length: number;
   readonly firstMs: number;
@@ -37,10 +48,13 @@ export class ProgramEvidence {
   #unanswered: Run | undefined;
   /** Since the last success. */
   #clientErrors: Run | undefined;
+  /** Whether one of those was for a path that had succeeded. */
+  #hasLostPath = false;
+  readonly #succeededPaths = new Set<string>();
   /** Client errors among the responses up to the last success. */
   readonly #usual = { count: 0, total: 0 };
 
-  record({ revision }: Instance, result: AttemptResult, nowMs: number): void {
+  record({ revision }: Instance, { result, path, atMs: nowMs }: Call): void {
     if (typeof result !== "number") {
       const run = (this.#unanswered = extended(this.#unanswered, nowMs));
       const isSilent = run.length >= UNANSWERED_MAX && run.lastMs - run.firstMs >= RUN_MS_MIN;
@@ -48,26 +62,42 @@ export class ProgramEvidence {
       return;
     }
     this.#unanswered = undefined;
-    // A status from 500 is no evidence either way: whatever has cut off the store may have cut off a database too.
-    if (result >= 400 && result < 500) this.#clientErrors = extended(this.#clientErrors, nowMs);
-    if (result >= 400) return;
+    // These are no evidence either way: whatever has cut off the store may have cut off a database too, or caused a flood of retries.
+    if (result >= 500 || result === 429) return;
+    const shortPath = path.slice(0, PATH_LENGTH_MAX);
+    if (result >= 400) {
+      this.#clientErrors = extended(this.#clientErrors, nowMs);
+      this.#hasLostPath ||= this.#succeededPaths.has(shortPath);
+      return;
+    }
+    this.#succeededPaths.delete(shortPath);
+    if (this.#succeededPaths.add(shortPath).size > PATHS_MAX) this.#succeededPaths.delete(this.#succeededPaths.values().next().value!);
     this.#usual.count += this.#clientErrors?.length ?? 0;
     this.#usual.total += (this.#clientErrors?.length ?? 0) + 1;
     this.#clientErrors = undefined;
+    this.#hasLostPath = false;
     this.#succeededMs = nowMs;
   }
 
-  /** Whether the responses have become those of another program. @param listedMs when the store last confirmed the instance */
-  showsOtherProgram(listedMs: number): boolean {
+  /** Whether it has had an unusual run of client errors. @param listedMs when the store last confirmed the instance */
+  hasOnlyClientErrors(listedMs: number): boolean {
     if (this.#clientErrors === undefined) return false;
     const { length, firstMs, lastMs } = this.#clientErrors;
     const hasLasted = lastMs - Math.max(firstMs, listedMs) >= RUN_MS_MIN;
     return hasLasted && length >= CLIENT_ERRORS_MIN && isUnlikelyRun(length, this.#usual);
   }
 
-  /** Whether the program has kept working without a break. @param listedMs when the store last confirmed the instance */
-  showsSameProgram({ revision }: Instance, listedMs: number, nowMs: number): boolean {
-    const hasBreak = this.#break !== undefined && this.#break.revision >= revision && this.#break.atMs >= listedMs - STILL_LISTED_MS;
-    return nowMs - this.#succeededMs < SUCCEEDED_MS_MAX && !hasBreak && !this.showsOtherProgram(listedMs);
+  /** Like `hasOnlyClientErrors`, but false for a run that callers can cause by asking for paths that do not exist. */
+  showsOtherProgram(instance: Instance, listedMs: number): boolean {
+    return this.hasOnlyClientErrors(listedMs) && (this.#hasLostPath || this.#hasBreak(instance, listedMs));
+  }
+
+  /** Whether it has succeeded recently, and has had no break. */
+  hasKeptWorking(instance: Instance, listedMs: number, nowMs: number): boolean {
+    return nowMs - this.#succeededMs < SUCCEEDED_MS_MAX && !this.#hasBreak(instance, listedMs);
+  }
+
+  #hasBreak({ revision }: Instance, listedMs: number): boolean {
+    return this.#break !== undefined && this.#break.revision >= revision && this.#break.atMs >= listedMs - STILL_LISTED_MS;
   }
 }

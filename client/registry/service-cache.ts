@@ -7,8 +7,9 @@ import { CachedRead } from "../cached/cached-read.ts";
 import { type Tagged, type TaggedRoute, readIfChanged } from "../cached/conditional-read.ts";
 import { parseResponse } from "../operations/operation.ts";
 import { Balancer } from "./balancer/balancer.ts";
-import { type AttemptResult, isFailure } from "./balancer/health.ts";
+import { isFailure } from "./balancer/health.ts";
 import type { Target } from "./balancer/targets.ts";
+import type { Call } from "./same-program.ts";
 import { type DatedList, ServiceFallback } from "./service-fallback.ts";
 
 /** How a call waits for the store if it could use the previous list instead, and if it could not. */
@@ -46,7 +47,7 @@ export class ServiceCache {
   #hasNewFailure = false;
 
   constructor(name: string) {
-    this.balancer = new Balancer(name, (target, result, nowMs) => this.#record(target, result, nowMs));
+    this.balancer = new Balancer(name);
     this.#fallback = new ServiceFallback(name);
     this.#list = new CachedRead({
       read: (context, known, signal) => readIfChanged(context, serviceRoute(context, name), known, signal),
@@ -92,11 +93,12 @@ export class ServiceCache {
     return this.#fallback.lost(context, isStrict ? staleIfErrorMs : undefined, signal);
   }
 
-  #record(target: Target, result: AttemptResult, nowMs: number): void {
-    this.#fallback.record(target, result, nowMs);
-    if (!isFailure(result)) return;
-    this.#hasNewFailure ||= nowMs - (this.#failedMs.get(target.url) ?? -Infinity) >= NEW_FAILURE_MS;
-    this.#failedMs.set(target.url, nowMs);
+  /** Records the result of each attempt. */
+  record(target: Target, call: Call): void {
+    this.#fallback.record(target, call);
+    if (!isFailure(call.result)) return;
+    this.#hasNewFailure ||= call.atMs - (this.#failedMs.get(target.url) ?? -Infinity) >= NEW_FAILURE_MS;
+    this.#failedMs.set(target.url, call.atMs);
   }
 
   #update(list: DatedList): void {

@@ -118,6 +118,13 @@ describe("in the first five minutes without the store", () => {
     gateway.network.partition();
   });
 
+  test("callers that only ask for a missing path, or get 429, do not end the use of an instance", async () => {
+    for (let count = 0; count < 5; count++) await results(2_000, {}, "/missing");
+    expect(await results()).toBe("a");
+    otherProgram = 429;
+    for (let count = 0; count < 5; count++) expect(await results(2_000)).toBe("other");
+  });
+
   test("an instance may restart", async () => {
     stopped = ["a"];
     await results(5_000);

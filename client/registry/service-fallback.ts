@@ -5,11 +5,10 @@
 import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Instance, type ServiceList, servicePrefix, statusesToPick } from "../../core/recipes/registry/services.ts";
 import { within } from "../../core/recipes/scope.ts";
-import type { AttemptResult } from "./balancer/health.ts";
 import type { Target } from "./balancer/targets.ts";
 import { LostInstance, isCutOff, readHistory } from "./lost-instance.ts";
 import { instanceUrl } from "./pick.ts";
-import { ProgramEvidence } from "./same-program.ts";
+import { type Call, ProgramEvidence } from "./same-program.ts";
 
 /** By default, an instance is used for this long after a list has first lacked it. The time stands still while no list arrives. */
 const LOST_MS_MAX = 300_000;
@@ -56,11 +55,11 @@ export class ServiceFallback {
   }
 
   /** Records the result of each attempt. */
-  record({ url, instance }: Target, result: AttemptResult, nowMs: number): void {
+  record({ url, instance }: Target, call: Call): void {
     if (!this.#evidence.has(url)) this.#evidence.set(url, new ProgramEvidence());
-    this.#evidence.get(url)!.record(instance, result, nowMs);
+    this.#evidence.get(url)!.record(instance, call);
     // Not even one more call may follow, because it could reach the next program at the address.
-    if (result === "refused" || result === "unreachable") this.#selections.clear();
+    if (call.result === "refused" || call.result === "unreachable") this.#selections.clear();
   }
 
   /** Records each list that is read. @returns the instances that can still get calls; undefined if they are the same as before */
@@ -97,10 +96,11 @@ export class ServiceFallback {
    */
   unconfirmed(nowMs: number, needsEvidence: boolean): readonly Instance[] {
     const { instances, readAtMs } = this.#list;
-    const isUsable = (instance: Instance): boolean =>
-      needsEvidence
-        ? this.#isSameProgram(instance, readAtMs, nowMs)
-        : this.#evidence.get(instanceUrl(instance))?.showsOtherProgram(readAtMs) !== true;
+    const isUsable = (instance: Instance): boolean => {
+      const evidence = this.#evidence.get(instanceUrl(instance));
+      if (evidence?.showsOtherProgram(instance, readAtMs)) return false;
+      return !needsEvidence || evidence?.hasKeptWorking(instance, readAtMs, nowMs) === true;
+    };
     return this.#select(`listed ${needsEvidence}`, nowMs, () => instances.filter(isUsable));
   }
 
@@ -164,8 +164,10 @@ export class ServiceFallback {
     return limitMs === undefined ? this.#list.readAtMs - missedMs < LOST_MS_MAX : nowMs - listedMs < limitMs;
   }
 
+  /** For a lost instance, any doubt is enough: giving it up is no worse than having no fallback. */
   #isSameProgram(instance: Instance, listedMs: number, nowMs: number): boolean {
-    return this.#evidence.get(instanceUrl(instance))?.showsSameProgram(instance, listedMs, nowMs) === true;
+    const evidence = this.#evidence.get(instanceUrl(instance));
+    return evidence?.hasKeptWorking(instance, listedMs, nowMs) === true && !evidence.hasOnlyClientErrors(listedMs);
   }
 
   #warn(host: Host): void {

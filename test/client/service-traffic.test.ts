@@ -146,6 +146,20 @@ describe.each(SEEDS)("seed %i", (seed) => {
     expect(shares[0]).toBeLessThan(0.1);
   });
 
+  test("requests that get 404 everywhere do not hide a broken instance", async () => {
+    const run = await startServiceTraffic(seed, [{}, {}]);
+    const behave: Phase["behave"] = ({ at, isSpecial }) => (isSpecial ? { result: 404 } : at === 0 && { result: 500 });
+    expect((await run({ seconds: 90, perSecond: 3, special: 0.3, behave })).shares[0]).toBeLessThan(0.2);
+  });
+
+  test("retries of requests that fail everywhere do not keep an instance ejected", async () => {
+    const run = await warmedUp([{}, {}]);
+    await run({ ...atFirst({ result: 521 }), seconds: 2 });
+    const phase = { ...onRoute({ result: "reset" }, 0.05), writes: 0, seconds: 15 };
+    await run(phase);
+    expect((await run(phase)).shares[0]).toBeCloseTo(0.5, 1);
+  });
+
   test("a failing route does not hide a broken instance", async () => {
     const run = await warmedUp(FOUR);
     const { shares } = await run({ special: 0.1, behave: ({ at, isSpecial }) => (at === 0 || isSpecial) && { result: 500 } });

@@ -5,7 +5,7 @@ import type { Instance } from "../../../core/recipes/registry/services.ts";
 import { instanceUrl } from "../pick.ts";
 import type { Answer } from "./answers.ts";
 import { Concurrency } from "./concurrency.ts";
-import { type AttemptResult, Health, isFailure } from "./health.ts";
+import { type AttemptResult, Health } from "./health.ts";
 import { RetryBudget } from "./retry-budget.ts";
 import { type Target, TargetGroup, type Targets } from "./targets.ts";
 
@@ -24,9 +24,6 @@ export interface Choice {
   readonly needsHealthy?: boolean;
 }
 
-/** Is told the result of each attempt. */
-export type ResultListener = (target: Target, result: AttemptResult, nowMs: number) => void;
-
 interface KnownInstance {
   readonly health: Health;
   /** An instance can answer reads and fail writes, for example when its disk is full. */
@@ -38,15 +35,13 @@ interface KnownInstance {
 export class Balancer {
   readonly budget = new RetryBudget();
   readonly #name: string;
-  readonly #onResult: ResultListener | undefined;
   readonly #answers: Readonly<Record<"instances" | "writes" | "zones", Answer[]>> = { instances: [], writes: [], zones: [] };
   /** Those that have been called, by URL. */
   readonly #instances = new Map<string, KnownInstance>();
   readonly #zones = new Map<string | undefined, Health>();
 
-  constructor(name: string, onResult?: ResultListener) {
+  constructor(name: string) {
     this.#name = name;
-    this.#onResult = onResult;
   }
 
   /** Chooses by weight, in the first group that has an instance of the best rank. @returns undefined if none is left */
@@ -74,21 +69,15 @@ export class Balancer {
     return new TargetGroup(best).draw(random);
   }
 
-  /**
-   * Records an attempt.
-   * @param isRetry whether the request has failed at another instance. Another failure then points to the request
-   * @returns the function that records its result
-   */
+  /** Records an attempt: see `Health.begin`. @returns the function that records its result */
   begin(host: Host, target: Target, isRead: boolean, isRetry = false): (result: AttemptResult) => void {
     const sentMs = host.monotonicMs();
     const endRequest = this.#add(target).concurrency.begin(sentMs);
-    const records = this.#healthsOf(target, isRead).map((health) => health.begin(host, target.url, sentMs));
+    const records = this.#healthsOf(target, isRead).map((health) => health.begin(host, target.url, sentMs, isRetry));
     return (result) => {
       const nowMs = host.monotonicMs();
       endRequest(typeof result === "number" ? result : undefined);
-      const isExcused = isRetry && isFailure(result) && result !== "refused";
-      for (const record of records) record(isExcused ? "abandoned" : result, nowMs);
-      this.#onResult?.(target, result, nowMs);
+      for (const record of records) record(result, nowMs);
     };
   }
 

@@ -30,6 +30,8 @@ export interface DeliveryOptions {
   readonly upload?: Upload | undefined;
   /** Sends the request once. */
   readonly send: (target: Target, signal: AbortSignal | undefined) => Promise<Response>;
+  /** Is told how each attempt has ended. */
+  readonly onResult?: (target: Target, result: AttemptResult) => void;
 }
 
 /** The response or the error of an attempt. */
@@ -135,9 +137,13 @@ export class Delivery {
   }
 
   async #send(target: Target, signal: AbortSignal | undefined): Promise<Outcome> {
-    const { host, balancer, send, isRead, upload } = this.#options;
+    const { host, balancer, send, isRead, upload, onResult } = this.#options;
     const sentMs = host.monotonicMs();
-    const record = upload ? beginUpload(host, balancer, target, upload) : balancer.begin(host, target, isRead, this.#isRetry);
+    const end = upload ? beginUpload(host, balancer, target, upload) : balancer.begin(host, target, isRead, this.#isRetry);
+    const record = (result: AttemptResult): void => {
+      end(result);
+      onResult?.(target, result);
+    };
     try {
       const response = await send(target, signal);
       record(isOriginUnreachable(response.status) ? "unreachable" : response.status);

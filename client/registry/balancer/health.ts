@@ -92,15 +92,19 @@ export class Health {
     this.#lastResortMs = nowMs;
   }
 
-  /** Records an attempt. @returns the function that records its result */
-  begin(host: Host, url: string, sentMs: number): (result: AttemptResult, nowMs: number) => void {
-    this.#sentMs = sentMs;
+  /**
+   * Records an attempt.
+   * @param isRetry whether the request has failed at another instance. It is then no test, and another failure points to the request
+   * @returns the function that records its result
+   */
+  begin(host: Host, url: string, sentMs: number, isRetry: boolean): (result: AttemptResult, nowMs: number) => void {
+    if (!isRetry) this.#sentMs = sentMs;
     const end = this.#silence.begin(url, sentMs);
     return (result, nowMs) => {
       const status = typeof result === "number" ? result : undefined;
       end(status, nowMs);
-      if (isFailure(result)) this.#failed(url, result, nowMs);
-      else if (status !== undefined) this.#answered(host, status, nowMs);
+      if (status !== undefined && !isFailure(status)) this.#answered(host, status, nowMs);
+      else if (isFailure(result) && (!isRetry || result === "refused")) this.#failed(url, result, nowMs);
     };
   }
 
@@ -139,7 +143,9 @@ export class Health {
     if (isRun) return { reason, sinceMs };
     const recent = this.#own.filter(({ atMs }) => nowMs - atMs < MEMORY_MS);
     const first = recent.find(({ failures }) => failures > 0);
-    const isOutlier = first !== undefined && isClearlyHigher(failureRate(recent, length), errorRate(this.#others));
+    if (first === undefined) return undefined;
+    // The others may answer the same requests with 4xx, which is no better.
+    const isOutlier = [failureRate, errorRate].every((rateOf) => isClearlyHigher(rateOf(recent, length), rateOf(this.#others)));
     return isOutlier ? { reason, sinceMs: first.atMs } : undefined;
   }
 
