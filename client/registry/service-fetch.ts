@@ -65,7 +65,7 @@ export function serviceFetch(
   warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "gateway", "fetch"]);
   const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout, fetch: custom } = options;
   const gateway = options.gateway === true ? {} : options.gateway || undefined;
-  warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress"]);
+  warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress", "compressed"]);
   const sending: SendOptions = { custom, gateway };
   const usable = (instances: readonly Instance[]): Targets => targetsOf(instances, { tag, zone });
   const errNoInstance = (): QuorateError =>
@@ -88,7 +88,9 @@ export function serviceFetch(
     const isJustRead = cache.version !== version;
     let current = listed;
     const send: DeliveryOptions["send"] = (target, ended) => senderOf(host, request, sending, current)(target, ended);
-    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send, upload });
+    const onResult: DeliveryOptions["onResult"] = (target, result) =>
+      cache.record(target, { result, path: request.url.pathname, atMs: host.monotonicMs() });
+    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send, upload, onResult });
     let last: Outcome | undefined;
     const sendTo = async (targets: Targets): Promise<void> => {
       const outcome = await delivery.sendTo((current = targets));

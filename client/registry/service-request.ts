@@ -71,7 +71,8 @@ function newRequest(input: string | URL | Request, given: RequestInit): Request 
   if (typeof input === "string" || input instanceof URL) return new Request(new URL(input, NO_ORIGIN).href, given);
   try {
     return new Request(input, given);
-  } catch {
+  } catch (error) {
+    if (input.bodyUsed && (given.body ?? null) === null) throw error;
     // Next.js passes its request in a `Proxy`, which lacks the private fields that Node reads. Invalid arguments fail here again.
     const { url, method, headers, redirect } = input;
     const replacesBody = given.body !== undefined && given.body !== null;

@@ -5,6 +5,7 @@ import { sendOnce } from "../transport/send-once.ts";
 import type { DeliveryOptions } from "./balancer/delivery.ts";
 import type { Targets } from "./balancer/targets.ts";
 import { withDecodedHeaders } from "./content-encoding.ts";
+import type { GatewayOptions } from "./gateway/headers.ts";
 import type { Route } from "./gateway/location.ts";
 import { headersForFetch, publicResponseOfFetch } from "./gateway/through-fetch.ts";
 import { canForwardThroughNode, forwardThroughNode } from "./gateway/through-node.ts";
@@ -22,16 +23,16 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
       const init = { ...request.init, headers: sent, ...streamedBody(request, dropsCopy), signal: signal ?? null };
       return sendOnce((once) => (custom ?? fetch)(sentUrl, once), init, { isCustom, needsLength: true });
     };
-    const forward = async (): Promise<Response> => {
+    const forward = async (gateway: GatewayOptions): Promise<Response> => {
       const route: Route = { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all };
-      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(request, route, signal);
+      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(request, route, gateway, signal);
       const sent = headersForFetch(headers, isCustom);
       // A custom function may clone the request, and read the copies one after the other.
       return publicResponseOfFetch(await fetchWith(sent, !isCustom), route, sent, isCustom);
     };
     try {
       if (options.gateway === undefined) return withDecodedHeaders(await fetchWith(headers, false), headers);
-      const response = await forward();
+      const response = await forward(options.gateway);
       if (!isRedirect(response.status) || !request.refusesRedirects()) return response;
       await response.body?.cancel();
       throw new TypeError("fetch failed", { cause: new Error("unexpected redirect") });

@@ -1,10 +1,16 @@
 /** What a program sees of a response that a gateway forwards with `node:http`. test/runtimes/gateway.test.ts checks what its caller gets. */
 import { once } from "node:events";
 import type { RequestListener, ServerResponse } from "node:http";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { getRequestListener } from "@hono/node-server";
+import { Hono } from "hono";
+import { cors } from "hono/cors";
+import { prettyJSON } from "hono/pretty-json";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../client/all.ts";
+import type { GatewayOptions } from "../../client/registry/gateway/headers.ts";
 import { serveForTest } from "../helpers/http-server.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -17,11 +23,11 @@ beforeAll(async () => void (store = await startQuorate()));
 afterAll(() => store.stop());
 
 /** Forwards a request to a new instance. */
-async function forward(instance: RequestListener, init?: RequestInit): Promise<Response> {
+async function forward(instance: RequestListener, init?: RequestInit, gateway: GatewayOptions = { compressed: true }): Promise<Response> {
   const [{ services }, name, { url }] = [connect(store.url), crypto.randomUUID(), await serveForTest(instance)];
   await services.announce(name, "one", { url });
   const request = new Request("http://shop.test/", { headers: { "accept-encoding": "gzip" } });
-  return services.fetch(name, { gateway: true })(request, init);
+  return services.fetch(name, { gateway })(request, init);
 }
 
 const compressed = (encoding: string, body: Buffer): Promise<Response> =>
@@ -68,6 +74,23 @@ test("a download that is not read is not kept in memory", async () => {
   for (let turn = 0; turn < 500; turn++) await new Promise(setImmediate);
   expect(sent.writableFinished).toBe(false);
   expect((await response.arrayBuffer()).byteLength).toBe(count * chunk.length);
+});
+
+test("a response that the program drops frees its connection", async () => {
+  setFlagsFromString("--expose-gc");
+  const collectGarbage = runInNewContext("gc") as () => void;
+  let sent!: ServerResponse;
+  await forward((_, one) => void (sent = one).write("the start")).then(({ status }) => status);
+  await expect.poll(() => (collectGarbage(), sent.closed)).toBe(true);
+});
+
+test("without the option compressed, middleware can read and replace a compressed response", async () => {
+  const headers = { "content-type": "application/json", "content-encoding": "gzip", etag: '"1"' };
+  const instance: RequestListener = (_, sent) => sent.writeHead(200, headers).end(GZIPPED);
+  const app = new Hono().use(cors(), prettyJSON()).get("/", () => forward(instance, undefined, {}));
+  const response = await app.request("/?pretty");
+  expect(["content-encoding", "etag"].map((name) => response.headers.get(name))).toEqual([null, 'W/"1"']);
+  expect(await response.text()).toBe(JSON.stringify(JSON.parse(JSON_TEXT), null, 2));
 });
 
 describe.each(["Node", "@hono/node-server"])("with the Response of %s, a compressed response", (owner) => {

@@ -1,6 +1,6 @@
 /** The headers that a gateway adds and removes. */
 
-/** What a gateway tells its services about the caller. */
+/** What a gateway tells its services about the caller, and how it passes on their responses. */
 export interface GatewayOptions {
   /**
    * Keeps the `Forwarded`, `X-Forwarded-*` and `X-Real-IP` headers of the request. Set it only if every request comes through a proxy that
@@ -9,6 +9,11 @@ export interface GatewayOptions {
   trustProxy?: boolean | undefined;
   /** IP address from which the request has come, to append to `X-Forwarded-For`. */
   clientAddress?: string | undefined;
+  /**
+   * On Node, forwards a compressed response without decompressing it. Code that reads `body` or copies the response then gets the
+   * compressed bytes. Default false.
+   */
+  compressed?: boolean | undefined;
 }
 
 /** They describe one connection (RFC 9110 section 7.6.1). `Upgrade` is handled separately. */

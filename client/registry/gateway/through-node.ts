@@ -2,7 +2,9 @@
 import { type Outgoing, exchange } from "../../transport/node/exchange.ts";
 import { mayBypassFetch } from "../../transport/node/untouched-fetch.ts";
 import { type PreparedRequest, statedLength } from "../service-request.ts";
+import { describeDecoded } from "../content-encoding.ts";
 import { withReadableText } from "./compressed-text.ts";
+import type { GatewayOptions } from "./headers.ts";
 import type { Route } from "./location.ts";
 import { allowsBody, publicResponse } from "./public-response.ts";
 
@@ -15,14 +17,25 @@ export function canForwardThroughNode({ init }: PreparedRequest): boolean {
 }
 
 /** Makes one attempt. @throws what `fetch` would throw */
-export async function forwardThroughNode(request: PreparedRequest, route: Route, signal: AbortSignal | undefined): Promise<Response> {
+export async function forwardThroughNode(
+  request: PreparedRequest,
+  route: Route,
+  { compressed = false }: GatewayOptions,
+  signal: AbortSignal | undefined,
+): Promise<Response> {
   const { method = "GET" } = request.init;
-  const { message, body: received } = await exchange(new URL(route.sentUrl), { method, ...contentOf(request), signal });
+  const { message, body: received } = await exchange(new URL(route.sentUrl), { method, ...contentOf(request, compressed), signal });
   const { statusCode: status, statusMessage: statusText, rawHeaders } = message;
   try {
     const headers = new Headers();
     for (let at = 0; at < rawHeaders.length; at += 2) headers.append(rawHeaders[at]!, rawHeaders[at + 1]!);
     const hasBody = method !== "HEAD" && allowsBody(status);
+    // Middleware that replaces a body keeps its headers, so by default they must not state an encoding.
+    if (!compressed && /^(x-)?gzip$/i.test(headers.get("content-encoding") ?? "")) {
+      describeDecoded(headers);
+      const body = hasBody ? received.stream().pipeThrough(new DecompressionStream("gzip")) : null;
+      return publicResponse({ status, statusText, headers, body }, route);
+    }
     // A stream costs more than the rest of a small response.
     const body = hasBody ? (received.arrived() ?? received.stream()) : null;
     const response = publicResponse({ status, statusText, headers, body }, route);
@@ -33,8 +46,10 @@ export async function forwardThroughNode(request: PreparedRequest, route: Route,
   }
 }
 
-function contentOf({ init, upload }: PreparedRequest): Pick<Outgoing, "headers" | "body"> {
+function contentOf({ init, upload }: PreparedRequest, keepsEncoding: boolean): Pick<Outgoing, "headers" | "body"> {
   const headers = Object.fromEntries(init.headers);
+  const wantsOriginal = "range" in headers || headers["accept-encoding"] === "identity";
+  if (!keepsEncoding) headers["accept-encoding"] = wantsOriginal ? "identity" : "gzip";
   if (upload === undefined) return { headers, body: init.body ? new Uint8Array(init.body as ArrayBuffer) : undefined };
   const length = statedLength(init.headers);
   if (length === undefined) delete headers["content-length"];

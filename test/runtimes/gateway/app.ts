@@ -11,7 +11,8 @@ export default new Hono<{ Bindings: { STORE: string } }>().all("*", async (c) =>
   if (c.req.path === "/send") return c.text(await send(c.env.STORE, await c.req.json()));
   const service = c.req.header("x-service");
   const custom = service?.endsWith("-with-fetch") && { fetch: (url: string, init: RequestInit) => fetch(url, init) };
-  if (service !== undefined) return serviceFetch(connect(c.env.STORE), service, { gateway: true, zone: "near", ...custom })(c.req.raw);
+  if (service !== undefined)
+    return serviceFetch(connect(c.env.STORE), service, { gateway: { compressed: true }, zone: "near", ...custom })(c.req.raw);
   const customFetch = serviceFetch(connect(c.env.STORE), "orders");
   if (c.req.header("x-direct") !== undefined) return customFetch(c.req.raw);
   return proxy(c.req.url, { raw: c.req.raw, redirect: "manual", customFetch });
