@@ -2,12 +2,13 @@
  * Saves the acknowledgements of one subscription or page in its consumer's cursor. They may overlap and come in any order. One write is in
  * progress at a time, and the next one saves the highest position.
  */
-import type { Bytes } from "../../core/bytes/bytes.ts";
+import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
+import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { isHistoryGone } from "../../core/recipes/follow.ts";
 import { putOwnAt } from "../../core/recipes/put-at.ts";
 import { type Cursor, errCursorChanged, positionIn } from "../../core/recipes/queues/topic.ts";
-import { oneKey, readOf } from "../../core/recipes/requests.ts";
+import { createdAt, oneKey, putOp, readOf, txnOf } from "../../core/recipes/requests.ts";
 import { readKeys } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import type { KeyValue } from "../../core/store/command.ts";
@@ -31,6 +32,19 @@ export class TopicAcks {
     this.#cursor = cursor;
     this.#start = start;
     this.#writer = writer;
+  }
+
+  /** Warns if the caller may not save its position. It is not refused, because a program may only follow the cursor of another. */
+  async warnIfRefused(signal: AbortSignal | undefined): Promise<void> {
+    const { store, host } = this.#context;
+    const never = [createdAt(this.#key, 0), createdAt(this.#key, 1)];
+    try {
+      await store.txn(txnOf(never, [putOp(this.#key, EMPTY)]), { signal });
+    } catch (error) {
+      // The subscription itself reports other errors.
+      if (isReason(error, "permissionDenied"))
+        host.log?.("warn", `the events of this subscription cannot be acknowledged: ${error.message}`);
+    }
   }
 
   /** The same reader in a store that has lost its data. */

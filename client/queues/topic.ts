@@ -117,6 +117,7 @@ export class Topic<T, In = T> {
       if (signal?.aborted) return;
       throw error;
     }
+    void opened.warnIfRefused?.(signal);
     const from = after ?? opened.position;
     const steps =
       opened.checkpoints?.subscribe({ signal }) ??
@@ -134,7 +135,13 @@ export class Topic<T, In = T> {
     let acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
     const restart = (): void => void (acks = acks.restarted());
     const checkpoints = after === undefined ? new TopicCheckpoints(this.#context, this.#name, consumer, cursor) : undefined;
-    return { position: cursor.after, checkpoints, restart, messageOf: (event) => this.#messageOf(event, acks) };
+    return {
+      position: cursor.after,
+      checkpoints,
+      restart,
+      warnIfRefused: (stop) => acks.warnIfRefused(stop),
+      messageOf: (event) => this.#messageOf(event, acks),
+    };
   }
 
   async #messageOf({ revision, value }: TopicEvent, acks: TopicAcks | undefined): Promise<TopicPage<T>["events"][number]> {
@@ -157,6 +164,8 @@ interface Consumer<T> {
   readonly checkpoints?: TopicCheckpoints | undefined;
   /** Lets later events be acknowledged although their numbers are lower. */
   readonly restart?: () => void;
+  /** See `TopicAcks.warnIfRefused`. */
+  readonly warnIfRefused?: (signal: AbortSignal | undefined) => Promise<void>;
   /** Decodes an event. The messages of one consumer share its cursor. */
   readonly messageOf: (event: TopicEvent) => Promise<TopicPage<T>["events"][number]>;
 }

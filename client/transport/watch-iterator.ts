@@ -196,6 +196,8 @@ class ReconnectingWatch {
     if (hasLostRevision(error, this.#nextRevision - 1)) {
       const message = `the store at ${status.url} is behind a revision that a reader knows, so it may have lost its data: reading it again`;
       this.#host.warn?.(message, message);
+      // The reader may know only the revision of its last event, which the new store can have passed.
+      throw errCompacted({ ...error.details, lostRevision: this.#nextRevision - 1 });
     }
     if (this.#hasRenewed || !this.#watched.renews(error)) throw error;
     this.#hasRenewed = true;

@@ -108,7 +108,8 @@ export function isCompacted(error: unknown): boolean {
 
 /** Whether a watch failed because the store does not have the revision that its reader knows, and so has lost its data. */
 export function hasLostRevision(error: unknown, known: number): boolean {
-  return isReason(error, "compacted") && Number(error.details["compactRevision"]) < known;
+  if (!isReason(error, "compacted")) return false;
+  return error.details["lostRevision"] !== undefined || Number(error.details["compactRevision"]) < known;
 }
 
 /**

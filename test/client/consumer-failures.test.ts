@@ -69,3 +69,17 @@ test.each(["put", "read"])("a token that may only %s is refused while the queue 
   await expect(store.run(queue.drain(String))).rejects.toMatchObject(refusal);
   await expect(store.run(queue.consume(async () => {}))).rejects.toMatchObject(refusal);
 });
+
+test.each([
+  ["read", 1],
+  ["consume", 0],
+])("the consumer of an empty topic whose token may %s gets %i warnings", async (verb, count) => {
+  const request = callOf<{ token: string }>("POST", "/v1/tokens", "token", { allow: [`topics:empty:${verb}`], ttl: "1h" });
+  const { token } = await store.run(operationStore(q)!.call(request));
+  const stop = new AbortController();
+  const next = store.client({ token }).q.topic("empty").subscribe({ consumer: "me", signal: stop.signal }).next();
+  await store.advance(1_000);
+  stop.abort();
+  await store.run(next);
+  expect(lines).toEqual(Array.from({ length: count }, () => expect.stringMatching(/cannot be acknowledged.*topics:empty:consume/)));
+});

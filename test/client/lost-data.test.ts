@@ -1,5 +1,5 @@
 /** Readers notice a store that has lost its data, and do not mistake a member that lags for one. handles.test.ts tries all handles. */
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { type Fetch, type FullClient, connectAll, setLogger, text } from "../../client/all.ts";
 import { edgeReplica } from "../../client/edge.ts";
 import { etcdWire } from "../../client/etcd.ts";
@@ -106,6 +106,24 @@ describe("after the store has lost its data", () => {
     const event = await nextEvent();
     await event.ack();
     expect([event.value, (await fresh.topic("t").read({ consumer: "me" })).after]).toEqual(["new", first]);
+  });
+
+  test("a subscriber gets a reset although the new store has passed its last event", async () => {
+    const { q, fresh, signal, lose } = await replaceableStore({ ...v1Wire(), watchForms: ["poll"] } as Wire);
+    const last = await q.topic("t", text).publish("old");
+    const steps = q.topic("t", text).subscribe({ after: 0, signal });
+    await steps.next();
+    await fresh.topic("t", text).publish("new");
+    while ((await fresh.kv.put("a", "")) <= last);
+    let revision = 0;
+    for (let count = 0; count < 10; count++) revision = await q.kv.put("a", "");
+    const sent = vi.spyOn(globalThis, "fetch");
+    onTestFinished(() => sent.mockRestore());
+    const next = steps.next();
+    await expect.poll(() => sent.mock.calls.some(([url]) => (url as string).includes(`after=${revision}`))).toBe(true);
+    lose();
+    expect((await next).value).toEqual({ kind: "reset", revision: 0 });
+    expect((await steps.next()).value).toMatchObject({ value: "new" });
   });
 
   test("a page of a topic has a reset and begins again, also over HTTP", async () => {
