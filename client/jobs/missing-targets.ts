@@ -17,7 +17,8 @@ export function createTargetCheck(queue: string): (context: RecipeContext) => Pr
   return async (context) => {
     const { store, host } = context;
     // Not by the client, because a Worker creates one for each request.
-    const lastCheck = lastChecks.get(cacheKey((store as Partial<HttpStore>).origin ?? [host]), () => ({ atMs: -Infinity }));
+    const where = cacheKey((store as Partial<HttpStore>).origin ?? [host]);
+    const lastCheck = lastChecks.get(where, () => ({ atMs: -Infinity }));
     const nowMs = host.monotonicMs();
     if (nowMs - lastCheck.atMs < CHECK_INTERVAL_MS) return;
     lastCheck.atMs = nowMs;
@@ -25,6 +26,7 @@ export function createTargetCheck(queue: string): (context: RecipeContext) => Pr
     if (target !== null) return;
     warnOnce(
       `${queue} has no target in the store and namespace where it was enqueued, so its messages wait. Run jobs.sync for that namespace, from a release that defines this job.`,
+      `${queue} ${where}`,
     );
   };
 }

@@ -125,6 +125,10 @@ test("a job in a transaction needs no client of its own, and is checked in the s
   await other.run(enqueue());
   expect(warn.mock.calls.join()).toMatch(/jobs\.moved has no target in the store and namespace/);
   expect(await other.run(elsewhere.queue("jobs.moved").state())).toMatchObject({ visible: 1 });
+
+  await using third = await startTestStore();
+  await third.run(third.client().q.txn().enqueue(moved, undefined).commit());
+  expect(warn).toHaveBeenCalledTimes(2);
 });
 
 test("in a Worker, a job that has no client says how to give it one", async () => {
