@@ -89,6 +89,7 @@ class ReconnectingWatch {
           if (ending === "upgrade") continue;
         } catch (error) {
           if (signal.aborted || isPrerenderInterrupt(error)) throw error;
+          if (this.#beginEarly(error)) continue;
           this.#report(false, signal);
           this.#handleError(connection, error);
         } finally {
@@ -175,6 +176,17 @@ class ReconnectingWatch {
     }
   }
 
+  /** Moves the watch back to the store's revision, if that has not reached the start yet. @returns whether it has */
+  #beginEarly(error: unknown): boolean {
+    const isAhead = this.#isWaitingForStart && isQuorateError(error) && hasLostRevision(error, this.#request.startRevision - 1);
+    if (!isAhead) return false;
+    const nextRevision = Number(error.details["compactRevision"]) + 1;
+    if (nextRevision === this.#nextRevision) return false;
+    this.#nextRevision = nextRevision;
+    this.#hasBegunEarly = true;
+    return true;
+  }
+
   /** @throws the error if it ends the watch */
   #handleError(connection: WatchConnection, error: unknown): void {
     connection.isUnavailable = isTransient(error);
@@ -188,11 +200,6 @@ class ReconnectingWatch {
       return status.failed(error);
     }
     status.responded(this.#openedMs);
-    if (this.#isWaitingForStart && hasLostRevision(error, this.#request.startRevision - 1)) {
-      connection.hasReceived = this.#hasBegunEarly = true;
-      this.#nextRevision = Number(error.details["compactRevision"]) + 1;
-      return;
-    }
     if (hasLostRevision(error, this.#nextRevision - 1)) {
       const message = `the store at ${status.url} is behind a revision that a reader knows, so it may have lost its data: reading it again`;
       this.#host.warn?.(message, message);
