@@ -180,7 +180,7 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
   },
   "topics.md": {
     "Every subscriber receives the events in the order in which they were stored.": ["topic-no-gap"],
-    "A subscriber never skips an event without receiving a `reset`, except those that were deleted before it started at `0`, or lost in a restore.":
+    "A subscriber never skips an event without receiving a `reset`, except those that were deleted before it started at `0`, or lost in a restore or in a loss of data that it cannot notice.":
       ["topic-no-gap"],
     "An event that is published again with the same idempotency key within a day is stored only once.": [
       tested(TOPIC, "with an idempotency key happens once, whichever calls are lost"),
