@@ -23,7 +23,7 @@ const EARLIER_STORE = "the store cannot check the address, and takes any 2xx res
 export interface SyncOptions extends Pick<Target, "url" | "service" | "binding" | "path" | "headers"> {
   /** Allows the jobs to move to another origin. Default false, so that a preview cannot take over the jobs of production. */
   move?: boolean | undefined;
-  /** Receives each line of the difference. Default: `console.log`. */
+  /** Receives each line of the difference, such as `+ schedule jobs.nightly`. Default: `console.log`. */
   log?: ((line: string) => void) | undefined;
 }
 
@@ -76,7 +76,7 @@ export async function syncJobs(
         hasProtocol &&= await declareWithProtocol(writer, declaration);
         if (!hasProtocol) await declareJob(writer, { ...declaration, target: { ...declaration.target, maxAttempts: undefined } });
       } catch (error) {
-        log(`! job ${declaration.queue.slice(prefix.length)} could not be declared`);
+        log(`! job ${declaration.queue} could not be declared`);
         throw error;
       }
     }
@@ -87,7 +87,7 @@ export async function syncJobs(
   await logUndefinedJobs(q, prefix, jobs, log);
   if (hasProtocol) await logOverriddenLimits(q, declarations, log);
   const lines = Object.entries({ "+": result.added, "~": result.changed, "-": result.removed }).flatMap(([sign, entries]) =>
-    entries.map((entry) => `${sign} ${entry}`),
+    entries.map((entry) => `${sign} ${withQueueName(entry, prefix)}`),
   );
   for (const line of lines) log(line);
   const problem = hasProtocol ? await findRouteProblem(q, to.origin + to.pathname, jobs.keys()) : EARLIER_STORE;
@@ -166,6 +166,11 @@ function compare(before: Declared["versions"], after: Declared["versions"]): Syn
     changed: [...after.keys()].filter((entry) => before.has(entry) && before.get(entry) !== after.get(entry)),
     removed: [...before.keys()].filter((entry) => !after.has(entry)),
   };
+}
+
+/** Turns `schedule nightly` into `schedule jobs.nightly`, which is the name that commands and the console use. */
+function withQueueName(entry: string, prefix: string): string {
+  return entry.replace(" ", ` ${prefix}`);
 }
 
 type Route = Pick<URL, "origin" | "pathname">;

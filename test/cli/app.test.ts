@@ -196,10 +196,10 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const first = await sync(await listen());
     if (!isNode) {
       // By default, workerd does not let a Worker reach loopback addresses.
-      expect(first).toMatchObject({ code: 1, stdout: expect.stringMatching(/^\+ job mail\n! .* cannot run jobs.mail/) });
+      expect(first).toMatchObject({ code: 1, stdout: expect.stringMatching(/^\+ job jobs.mail\n! .* cannot run jobs.mail/) });
       return;
     }
-    expect(first).toEqual({ code: 0, stdout: "+ job mail\n", stderr: "" });
+    expect(first).toEqual({ code: 0, stdout: "+ job jobs.mail\n", stderr: "" });
     await jobs.mail.enqueue();
     await untilTrue(async () => hasRun, { what: () => "the job has run" });
     const other = await listen();

@@ -88,7 +88,7 @@ test("runs an app, syncs a job that is added meanwhile, and ends everything at C
 
   const otherPort = await freePort();
   const moved = startDev(folder, otherPort, "--url", `http://localhost:${otherPort}/jobs`, "--", process.execPath, "app.mjs");
-  await moved.printed(/~ job added[^]*Jobs: /);
+  await moved.printed(/~ job jobs.added[^]*Jobs: /);
 });
 
 test("prints the error of a job that fails after its commit", async () => {
@@ -138,7 +138,7 @@ test("after a restart, lists only the jobs that have changed", async () => {
   await first.stop();
   writeJobs(folder, "same: job({}, () => {}), edited: job({ maxAttempts: 2 }, () => {})");
   const output = await startDev(folder, port, "--", process.execPath, "app.mjs").printed(/[^]*Jobs: /);
-  expect(output.match(/[+~-] job .*/g)).toEqual(["~ job edited"]);
+  expect(output.match(/[+~-] job .*/g)).toEqual(["~ job jobs.edited"]);
 });
 
 test("of two apps whose sets have the same name, syncs only one, also after a restart", async () => {

@@ -78,12 +78,12 @@ test("a token without access to the lock still syncs, and is told what it lacks"
   const { q: client } = store.client();
   vi.spyOn(client, "lock").mockRejectedValue(errPermissionDenied());
   const printed = await store.run(sync({ a: plain }, client));
-  expect(printed).toEqual([expect.stringContaining("locks:quorate.jobs.sync:acquire"), "+ job a"]);
+  expect(printed).toEqual([expect.stringContaining("locks:quorate.jobs.sync:acquire"), "+ job jobs.a"]);
 });
 
 test("every sync reports the messages that wait for an undefined job", async () => {
   for (const queue of ["jobs", "jobs.old", "jobs.not.a.job", "jobs2.other"]) await store.run(q.queue(queue).put(""));
-  expect(await store.run(sync({ a: plain }))).toEqual(["! the queue jobs.old keeps 1 waiting message", "+ job a"]);
+  expect(await store.run(sync({ a: plain }))).toEqual(["! the queue jobs.old keeps 1 waiting message", "+ job jobs.a"]);
 });
 
 test("enqueue warns about a job without a target, and checks at most once a minute", async () => {

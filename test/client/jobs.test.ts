@@ -177,15 +177,21 @@ test("sync prints the difference, removes only its own declarations, and keeps w
   const first = { a: job({ input }, welcome), b: job({ cron: "@daily" }, idle), c: job({ on: { config: "prices" } }, idle) };
   await store.run(q.schedules.put("by-hand", { cron: "@daily", queue: "jobs.b" }));
   const jobs = await deploy(first);
-  expect(printed).toEqual(["+ job a", "+ job b", "+ job c", "+ schedule b", "+ subscription c"]);
+  expect(printed).toEqual(["+ job jobs.a", "+ job jobs.b", "+ job jobs.c", "+ schedule jobs.b", "+ subscription jobs.c"]);
   await deploy(first);
   expect(printed).toEqual(["Jobs are up to date."]);
   await deploy({ ...first, b: job({ every: "1h", concurrency: 1 }, idle) });
-  expect(printed).toEqual(["~ job b", "~ schedule b"]);
+  expect(printed).toEqual(["~ job jobs.b", "~ schedule jobs.b"]);
 
   await store.run(jobs.a.enqueue(ann, { delay: "1m" }));
   await deploy({ b: job({ concurrency: 1 }, idle) });
-  expect(printed).toEqual(["! the queue jobs.a keeps 1 waiting message", "- job a", "- job c", "- schedule b", "- subscription c"]);
+  expect(printed).toEqual([
+    "! the queue jobs.a keeps 1 waiting message",
+    "- job jobs.a",
+    "- job jobs.c",
+    "- schedule jobs.b",
+    "- subscription jobs.c",
+  ]);
   expect(await store.run(q.schedules.status("by-hand"))).not.toBeNull();
   await store.advance(120_000);
   await deploy(first);
@@ -204,7 +210,7 @@ test("sync changes nothing for another origin or another set of jobs, unless it 
   expect(store.keys("/quorate/queues/")).toEqual(before);
   await deploy({ b: job({}, idle) }, { url: `${url}2` }, "jobs2");
   await deploy(definitions, { url: preview, move: true });
-  expect(printed).toEqual(["~ job a"]);
+  expect(printed).toEqual(["~ job jobs.a"]);
 });
 
 test("sync treats another service as another origin", async () => {
