@@ -199,12 +199,23 @@ export function certificateLines(view: Incident): readonly IncidentLine[] {
       ];
     return state === "ok" ? [] : [{ what, state, found: `${subject} ${state === "bad" ? "" : "is "}${found}. ${RENEW}` }];
   });
+  due.push(...outdatedListLines(view));
   if (due.length > 0) return due;
   return all.slice(0, 1).map(({ name, setting, found }) => ({
     what: "certificates",
     state: "ok",
     found: `the first to expire, in --${setting} of member ${name}, is ${found}`,
   }));
+}
+
+/** No warning comes in advance, because many authorities renew their lists only hours before the date. */
+function outdatedListLines(view: Incident): IncidentLine[] {
+  return certificatesOf(view).flatMap(({ name, revocationList: list }): IncidentLine[] => {
+    if (list === undefined || list.nextUpdate >= (view.time ?? 0)) return [];
+    const effect = "Its certificates are still refused, but later revocations are unknown to the member. Replace the file.";
+    const found = `out of date since ${new Date(list.nextUpdate).toISOString()}. ${effect}`;
+    return [{ what: `revocation list in --${list.setting} of member ${name}`, state: "warning", found }];
+  });
 }
 
 /** A line for each member whose clock is so far from the caller's that deliveries fail. Members cannot notice an error that they share. */

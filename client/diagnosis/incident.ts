@@ -102,6 +102,8 @@ export interface IncidentMember {
     readonly expiresAt: number;
     /** Why the member keeps this certificate although its files have changed. */
     readonly refused?: string | undefined;
+    /** For authorities, the setting with their revocation lists, and when the first of these is due for renewal. */
+    readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
   }[];
 }
 

@@ -13,6 +13,8 @@ export interface CertificateExpiry {
   readonly expiresAt: number;
   /** Why the changed files of this certificate are not in use. Earlier releases omit it. */
   readonly refused?: string | undefined;
+  /** For authorities, the setting with their revocation lists, and the first `nextUpdate` in it. Earlier releases omit it. */
+  readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
 }
 
 /** A background job that has stopped or keeps failing. */
@@ -89,7 +91,8 @@ const isExpiry = (one: Partial<CertificateExpiry> | null): boolean =>
   typeof one?.setting === "string" &&
   typeof one.subject === "string" &&
   Number.isFinite(one.expiresAt) &&
-  typeof (one.refused ?? "") === "string";
+  typeof (one.refused ?? "") === "string" &&
+  (one.revocationList === undefined || (typeof one.revocationList?.setting === "string" && Number.isFinite(one.revocationList.nextUpdate)));
 
 /** `MemberFacts` with the timing that the requester measured. */
 export interface SeenFacts extends MemberFacts {

@@ -79,6 +79,10 @@ export const memberOut = z.object({
         subject: z.string(),
         expiresAt: z.number().describe("In milliseconds since 1970."),
         refused: z.string().optional().describe("Why the member keeps this certificate although its files have changed."),
+        revocationList: z
+          .object({ setting: z.string(), nextUpdate: z.number().describe("In milliseconds since 1970.") })
+          .optional()
+          .describe("For authorities, the setting with their revocation lists, and when the first of these is due for renewal."),
       }),
     )
     .optional()
