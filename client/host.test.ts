@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { platform } from "./host.ts";
-import { newRequestId } from "./operations/request-id.ts";
+import { newRequestId } from "./wire/request-id.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["Date"] }));
 afterEach(() => {

@@ -14,7 +14,7 @@ import type { CallOptions } from "../core/recipes/client-port.ts";
 import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
 import { commit, readKeys } from "../core/recipes/retry.ts";
 import { type Client, type ConnectOptions, connect } from "./connect.ts";
-import { unless } from "./operations/operation.ts";
+import { unless } from "./wire/calls.ts";
 import { storeUrl } from "./transport/store-url.ts";
 
 const COUNT_KEY = /* @__PURE__ */ ascii("/quorate/shards/count");

@@ -6,7 +6,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type ConfigEntry, type ConfigSnapshot, readConfig } from "../../core/recipes/config/config.ts";
 import { tagOf } from "../../core/recipes/follow.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { parseResponse } from "../operations/operation.ts";
+import { parseResponse } from "../wire/calls.ts";
 import type { Tagged, TaggedRoute } from "./conditional-read.ts";
 
 interface ConfigResponse {

@@ -17,9 +17,10 @@ import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, callOf, pathWith } from "../operations/operation.ts";
+import { runOperation } from "../operations/operation.ts";
+import { callOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
-import { repeatableKey, requestId } from "../operations/request-id.ts";
+import { repeatableKey, requestId } from "../wire/request-id.ts";
 
 /**
  * Publishes changes, all at one revision. Retries have no further effect. The store checks the values against the schema of the namespace.

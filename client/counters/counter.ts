@@ -7,9 +7,10 @@ import { withRetries } from "../../core/recipes/retry.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import * as local from "../operations/recipes-here.ts";
 import { SharedRequests } from "../operations/shared-requests.ts";
-import { runOperation, callOf } from "../operations/operation.ts";
+import { runOperation } from "../operations/operation.ts";
+import { callOf } from "../wire/calls.ts";
 import { putOnce } from "../operations/put-once.ts";
-import { keyOrRequestId } from "../operations/request-id.ts";
+import { keyOrRequestId } from "../wire/request-id.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**

@@ -5,7 +5,8 @@ import type { LimitState, LimitStateOptions } from "../../core/recipes/counters/
 import { segmentOf } from "../../core/recipes/names.ts";
 import * as local from "../operations/recipes-here.ts";
 import { sendDelete } from "../operations/deletion.ts";
-import { runOperation, sendRead } from "../operations/operation.ts";
+import { runOperation } from "../operations/operation.ts";
+import { sendRead } from "../wire/calls.ts";
 import { formatDuration } from "../warnings.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { warnUnknownInRule } from "../../core/recipes/counters/limit.ts";

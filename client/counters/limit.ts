@@ -8,8 +8,9 @@ import { responseTimer } from "../../core/recipes/response-timer.ts";
 import { errUnanswered } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, parseResponse, callOf, pathWith } from "../operations/operation.ts";
-import { keyOrRequestId } from "../operations/request-id.ts";
+import { runOperation } from "../operations/operation.ts";
+import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
+import { keyOrRequestId } from "../wire/request-id.ts";
 import { formatDuration, parseDurationOption } from "../warnings.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 

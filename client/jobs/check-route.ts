@@ -1,7 +1,7 @@
 /** Finds out whether the declared address serves the jobs. The store sends the checks, because it may reach other hosts than `sync` does. */
 import { isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { callOf } from "../operations/operation.ts";
+import { callOf } from "../wire/calls.ts";
 import { queuePath } from "../queues/queue-operations.ts";
 import { pushServer } from "../push/target.ts";
 

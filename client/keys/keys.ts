@@ -12,9 +12,10 @@ import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readO
 import { randomLease } from "../../core/recipes/session/random-lease.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../../core/store/command.ts";
 import type { WatchEvent } from "../../core/store/watch/watcher.ts";
-import { operationStore, callOf } from "../operations/operation.ts";
-import { keyOrRequestId } from "../operations/request-id.ts";
-import { acknowledgeWith } from "../queues/acknowledge-with.ts";
+import { operationStore } from "../operations/operation.ts";
+import { callOf } from "../wire/calls.ts";
+import { keyOrRequestId } from "../wire/request-id.ts";
+import { acknowledgeWith } from "../operations/acknowledge-with.ts";
 import { type Guard, type TypedKey, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "../wire/wire.ts";

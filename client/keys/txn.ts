@@ -8,7 +8,7 @@ import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errU
 import type { CallOptions, Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { randomLease } from "../../core/recipes/session/random-lease.ts";
-import { type Extendable, acknowledgeWith, writeObservers } from "../queues/acknowledge-with.ts";
+import { type Extendable, acknowledgeWith, writeObservers } from "../operations/acknowledge-with.ts";
 import { operationStore } from "../operations/operation.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../../core/recipes/requests.ts";

@@ -124,3 +124,10 @@ async function checked(schema: StandardSchema, value: unknown, subject = "the va
 function segment(step: unknown): string {
   return String(typeof step === "object" && step !== null && "key" in step ? step.key : step);
 }
+
+/** Begins to encode the value of a call that may have to wait, because the caller can change it meanwhile. */
+export function encodeNow<In>(codec: Pick<Codec<unknown, In>, "encode">, value: In): Promise<Bytes> {
+  const encoded = Promise.resolve(codec.encode(value));
+  encoded.catch(() => {}); // the call throws it after the wait
+  return encoded;
+}

@@ -19,9 +19,10 @@ import type { LeaseId } from "../../core/store/command.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
 import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
 import { mustLeave } from "./must-leave.ts";
-import { type Query, callOf, operationStore, withWaitTimeout, pathWith } from "../operations/operation.ts";
+import { type Query, callOf, pathWith } from "../wire/calls.ts";
+import { operationStore, withWaitTimeout } from "../operations/operation.ts";
 import { type Wait, type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
-import { requestId } from "../operations/request-id.ts";
+import { requestId } from "../wire/request-id.ts";
 import { revokeWithMethod } from "../session/revoke-with.ts";
 
 /** Describes a lock, semaphore or election to acquire. */

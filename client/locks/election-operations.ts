@@ -10,8 +10,9 @@ import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recip
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
-import { requestId } from "../operations/request-id.ts";
+import { runOperation, withWaitTimeout } from "../operations/operation.ts";
+import { callOf, pathWith } from "../wire/calls.ts";
+import { requestId } from "../wire/request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
 

@@ -4,9 +4,9 @@ import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acqui
 import { type Candidate, type Candidature, type Leadership, electionState, observeElection } from "../../core/recipes/locks/election.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import { campaign, queueForElection, releaseCandidature, resumeCampaign, transferElection } from "./election-operations.ts";
-import { CallOrder, encodeNow } from "../operations/call-order.ts";
+import { CallOrder } from "../operations/call-order.ts";
+import { encodeNow, type Codec } from "../keys/values.ts";
 import { type ValueSource, decodeValue, tryDecode, withValue } from "../keys/decode.ts";
-import type { Codec } from "../keys/values.ts";
 
 /** A candidate with its decoded value. */
 export interface ElectionCandidate<T> extends Omit<Candidate, "value"> {

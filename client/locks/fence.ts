@@ -5,8 +5,9 @@ import type { FenceCheck } from "../../core/recipes/locks/fence.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { jsonNumber, withJson } from "../../core/recipes/with-json.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, callOf } from "../operations/operation.ts";
-import { requestId } from "../operations/request-id.ts";
+import { runOperation } from "../operations/operation.ts";
+import { callOf } from "../wire/calls.ts";
+import { requestId } from "../wire/request-id.ts";
 
 /** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
 export function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {

@@ -15,8 +15,9 @@ import type { Compare, TxnRequest, TxnResult } from "../../core/store/command.ts
 import { Txn, type TxnDone } from "../keys/txn.ts";
 import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "../wire/v1-messages.ts";
 import type { ClientStore, TxnOptions } from "../wire/wire.ts";
-import { operationStore, parseResponse, pathWith } from "../operations/operation.ts";
-import { repeatableKey } from "../operations/request-id.ts";
+import { operationStore } from "../operations/operation.ts";
+import { parseResponse, pathWith } from "../wire/calls.ts";
+import { repeatableKey } from "../wire/request-id.ts";
 
 /** Other clients may be waiting for the lock. */
 const QUEUEING: Queueing = { lane: "release" };

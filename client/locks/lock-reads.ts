@@ -14,7 +14,7 @@ import type { TypedKey } from "../keys/txn.ts";
 import { type KeyValueMessage, keyValueOf } from "../wire/v1-messages.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
-import { requestId } from "../operations/request-id.ts";
+import { requestId } from "../wire/request-id.ts";
 import { decodeValue, keySource } from "../keys/decode.ts";
 
 type ReadKey = string | TypedKey<never, unknown>;

@@ -13,10 +13,11 @@ import { withJson } from "../../core/recipes/with-json.ts";
 import type { GivenAs, IfGiven, PlainOptions } from "../overloads.ts";
 import * as local from "../operations/recipes-here.ts";
 import { warnOnce } from "../warnings.ts";
-import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith, unless } from "../operations/operation.ts";
+import { runOperation, operationStore, withWaitTimeout } from "../operations/operation.ts";
+import { parseResponse, callOf, pathWith, unless } from "../wire/calls.ts";
 import { LockHold } from "./lock-hold.ts";
 import { type LockRead, type LockReadOptions, LockReader, type LockValues, strictValues } from "./lock-reads.ts";
-import { requestId } from "../operations/request-id.ts";
+import { requestId } from "../wire/request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
 

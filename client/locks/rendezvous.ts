@@ -10,7 +10,8 @@ import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/ses
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, operationStore, parseResponse, callOf, withWaitTimeout, pathWith } from "../operations/operation.ts";
+import { runOperation, operationStore, withWaitTimeout } from "../operations/operation.ts";
+import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
 import { mustLeave } from "./must-leave.ts";
 import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";

@@ -8,7 +8,8 @@ import { ReadHold, type RwMode, type RwOptions, type RwTicket, WriteHold } from 
 import { type LeaveOptions, type WaitOptions, entryGone } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, callOf, withWaitTimeout } from "../operations/operation.ts";
+import { runOperation, withWaitTimeout } from "../operations/operation.ts";
+import { callOf } from "../wire/calls.ts";
 import { takeOver } from "../session/hold.ts";
 import { type Resource, changeHold, createdIn, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";

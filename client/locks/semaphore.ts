@@ -7,7 +7,8 @@ import type { SemaphoreOptions, SemaphoreTicket } from "../../core/recipes/locks
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, withWaitTimeout, unless } from "../operations/operation.ts";
+import { runOperation, withWaitTimeout } from "../operations/operation.ts";
+import { unless } from "../wire/calls.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
 

@@ -1,6 +1,4 @@
 /** Makes overlapping calls on one handle take effect in the order in which they were made. */
-import type { Bytes } from "../../core/bytes/bytes.ts";
-import type { Codec } from "../keys/values.ts";
 import type { CallOptions, Host } from "../../core/recipes/client-port.ts";
 import { unlessAborted, within } from "../../core/recipes/scope.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
@@ -83,11 +81,4 @@ export class CallOrder {
 
 function overlaps(a: Scope, b: Scope): boolean {
   return a === "all" || b === "all" || [...a].some((key) => b.has(key));
-}
-
-/** Begins to encode the value of a call that may have to wait, because the caller can change it meanwhile. */
-export function encodeNow<In>(codec: Pick<Codec<unknown, In>, "encode">, value: In): Promise<Bytes> {
-  const encoded = Promise.resolve(codec.encode(value));
-  encoded.catch(() => {}); // the call throws it after the wait
-  return encoded;
 }

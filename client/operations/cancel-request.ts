@@ -11,8 +11,8 @@ import { isTransient } from "../../core/recipes/retry.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import type { Cancel } from "../../core/recipes/session/undo.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
-import { callOf, parseResponse } from "./operation.ts";
-import { requestId } from "./request-id.ts";
+import { callOf, parseResponse } from "../wire/calls.ts";
+import { requestId } from "../wire/request-id.ts";
 
 /** After this time, the store may have dropped the record of the original, so its absence proves nothing. */
 const RECORD_MS = 60_000;

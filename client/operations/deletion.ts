@@ -4,8 +4,9 @@ import type { DeleteSemaphoreOptions } from "../../core/recipes/deletion.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import * as local from "./recipes-here.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { callOf, pathWith, runOperation } from "./operation.ts";
-import { requestId } from "./request-id.ts";
+import { callOf, pathWith } from "../wire/calls.ts";
+import { runOperation } from "./operation.ts";
+import { requestId } from "../wire/request-id.ts";
 
 /**
  * Deletes a queue with its messages in all states, its settings and its condition. Waiting consumers continue to wait, and the name can be

@@ -11,7 +11,8 @@ import {
   listAllServices as readServices,
 } from "../../core/recipes/registry/services.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { operationStore, sendRead } from "./operation.ts";
+import { operationStore } from "./operation.ts";
+import { sendRead } from "../wire/calls.ts";
 
 /** Reads the instances of all services that the caller may read. A failure is always an error, and never an empty list. */
 export async function listAllServices(

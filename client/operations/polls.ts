@@ -6,7 +6,7 @@ import type { AcquireOptions } from "../../core/recipes/locks/acquisition.ts";
 import { isTransient, requestsFor, withRetries } from "../../core/recipes/retry.ts";
 import { firstResponse } from "../../core/recipes/unlimited-wait.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { parseResponse } from "./operation.ts";
+import { parseResponse } from "../wire/calls.ts";
 
 /** Longest wait of one request. The server's limit is 55 s. */
 export const POLL_MS = 50_000;

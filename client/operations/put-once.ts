@@ -2,7 +2,7 @@
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { putAt } from "../../core/recipes/put-at.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../core/recipes/requests.ts";
-import { newRequestId } from "./request-id.ts";
+import { newRequestId } from "../wire/request-id.ts";
 import type { ClientStore } from "../wire/wire.ts";
 
 export const putOnce: typeof putAt = async (

@@ -2,8 +2,8 @@
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { SubscriptionSource } from "../../core/recipes/push/subscription-events.ts";
-import { callOf, unless } from "../operations/operation.ts";
-import { requestId } from "../operations/request-id.ts";
+import { callOf, unless } from "../wire/calls.ts";
+import { requestId } from "../wire/request-id.ts";
 import { type Target, type TargetSettings, pushServer, sendCommand } from "./target.ts";
 
 export type { SubscriptionSource };

@@ -3,9 +3,10 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { callOf, serverOf, unless } from "../operations/operation.ts";
+import { callOf, unless } from "../wire/calls.ts";
+import { serverOf } from "../operations/operation.ts";
 import { queuePath } from "../queues/queue-operations.ts";
-import { requestId } from "../operations/request-id.ts";
+import { requestId } from "../wire/request-id.ts";
 
 /** Where the messages of a queue are sent, and how. It has exactly one of `url`, `service` and `binding`. */
 export interface Target {

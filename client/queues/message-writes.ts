@@ -1,6 +1,6 @@
 /** Keeps a message from counting as processed while a write that acknowledges it is unfinished. */
 import { QuorateError, isReason } from "../../core/errors.ts";
-import { type WriteObserver, writeObservers } from "./acknowledge-with.ts";
+import { type WriteObserver, writeObservers } from "../operations/acknowledge-with.ts";
 import { warnOnce } from "../warnings.ts";
 
 const ACKNOWLEDGED =

@@ -2,9 +2,9 @@
 import { errReceiptExpired, isQuorateError } from "../../core/errors.ts";
 import type { AsOf } from "../../core/recipes/client-port.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import { type Part, batched } from "../transport/batcher.ts";
+import { type Part, batched } from "../wire/batcher.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { callOf, parseResponse } from "../operations/operation.ts";
+import { callOf, parseResponse } from "../wire/calls.ts";
 
 type Batcher = (part: Part<AsOf>) => Promise<AsOf>;
 

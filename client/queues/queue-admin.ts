@@ -5,9 +5,10 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, parseResponse, sendRead, callOf, unless } from "../operations/operation.ts";
+import { runOperation } from "../operations/operation.ts";
+import { parseResponse, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
-import { repeatableKey, requestId } from "../operations/request-id.ts";
+import { repeatableKey, requestId } from "../wire/request-id.ts";
 
 interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
   readonly oldestAgeMs: number | null;

@@ -3,9 +3,10 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { DelayedMessage, Peeked } from "../../core/recipes/queues/queue-state.ts";
 import { type BytesMessage, bytesOf } from "../wire/v1-messages.ts";
-import { callOf, pathWith, serverOf, unless } from "../operations/operation.ts";
+import { callOf, pathWith, unless } from "../wire/calls.ts";
+import { serverOf } from "../operations/operation.ts";
 import { queuePath } from "./queue-operations.ts";
-import { requestId } from "../operations/request-id.ts";
+import { requestId } from "../wire/request-id.ts";
 
 /** Options of `Queue.delayed`. */
 export interface ListMessagesOptions extends CallOptions {

@@ -11,13 +11,14 @@ import { type BytesMessage, bytesOf } from "../wire/v1-messages.ts";
 import type { Call } from "../wire/wire.ts";
 import * as local from "../operations/recipes-here.ts";
 import { resumedCall } from "../transport/resumed-call.ts";
-import { runOperation, parseResponse, callOf, pathWith } from "../operations/operation.ts";
+import { runOperation } from "../operations/operation.ts";
+import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { pollOnce } from "../operations/polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
 import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
-import { requestId } from "../operations/request-id.ts";
+import { requestId } from "../wire/request-id.ts";
 import { formatDuration, warnIgnored } from "../warnings.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */

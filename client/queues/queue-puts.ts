@@ -5,11 +5,11 @@ import type { Queueing } from "../../core/recipes/queueing.ts";
 import { BATCH_MAX, type EnqueueOptions } from "../../core/recipes/queues/queue.ts";
 import { mayHaveSucceeded, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import { type Part, batched } from "../transport/batcher.ts";
+import { type Part, batched } from "../wire/batcher.ts";
 import { bytesMessage } from "../wire/v1-messages.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { callOf } from "../operations/operation.ts";
-import { keyOrRequestId } from "../operations/request-id.ts";
+import { callOf } from "../wire/calls.ts";
+import { keyOrRequestId } from "../wire/request-id.ts";
 
 /** One call of `enqueue`. */
 interface Put extends Pick<EnqueueOptions, "idempotencyKey" | "itemName" | "signal"> {

@@ -3,8 +3,9 @@ import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, operationStore, callOf, unless } from "../operations/operation.ts";
-import { keyOrRequestId, requestId } from "../operations/request-id.ts";
+import { runOperation, operationStore } from "../operations/operation.ts";
+import { callOf, unless } from "../wire/calls.ts";
+import { keyOrRequestId, requestId } from "../wire/request-id.ts";
 import { type Target, pushServer, sendCommand } from "../push/target.ts";
 import { formatDuration } from "../warnings.ts";
 

@@ -12,9 +12,9 @@ import {
 import type { Session } from "../../core/recipes/session/session.ts";
 import { directTask } from "./task-operations.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
-import { CallOrder, encodeNow } from "../operations/call-order.ts";
+import { CallOrder } from "../operations/call-order.ts";
+import { encodeNow, type Codec } from "../keys/values.ts";
 import { tryDecode } from "../keys/decode.ts";
-import type { Codec } from "../keys/values.ts";
 
 /** A task whose specification has type `T`. */
 export interface Task<T, In = T> {

@@ -12,9 +12,10 @@ import {
 } from "../../core/recipes/queues/topic.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, operationStore, parseResponse, callOf, minRevisionOf, pathWith } from "../operations/operation.ts";
+import { runOperation, operationStore } from "../operations/operation.ts";
+import { parseResponse, callOf, minRevisionOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
-import { keyOrRequestId } from "../operations/request-id.ts";
+import { keyOrRequestId } from "../wire/request-id.ts";
 import { refuseMessageTime } from "./message-time.ts";
 import { warnIgnored } from "../warnings.ts";
 

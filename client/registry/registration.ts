@@ -22,7 +22,8 @@ import { type Expected, untilEvent } from "../../core/recipes/until-event.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { jsonText } from "../keys/values.ts";
 import * as local from "../operations/recipes-here.ts";
-import { runOperation, operationStore, parseResponse, callOf, pathWith } from "../operations/operation.ts";
+import { runOperation, operationStore } from "../operations/operation.ts";
+import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 import { warnOnce } from "../warnings.ts";
 

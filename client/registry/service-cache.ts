@@ -5,7 +5,7 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import { type Instance, type ServiceList, listServices } from "../../core/recipes/registry/services.ts";
 import { CachedRead } from "../cached/cached-read.ts";
 import { type Tagged, type TaggedRoute, readIfChanged } from "../cached/conditional-read.ts";
-import { parseResponse } from "../operations/operation.ts";
+import { parseResponse } from "../wire/calls.ts";
 import { Balancer } from "./balancer/balancer.ts";
 import { isFailure } from "./balancer/health.ts";
 import type { Target } from "./balancer/targets.ts";

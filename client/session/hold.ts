@@ -4,7 +4,8 @@ import { errSessionLost, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { Hold, type HoldJson, type WaitQueueEntry, guardOf, resumeEntry } from "../../core/recipes/session/hold.ts";
 import { Session, checkLease } from "../../core/recipes/session/session.ts";
-import { operationStore, callOf } from "../operations/operation.ts";
+import { operationStore } from "../operations/operation.ts";
+import { callOf } from "../wire/calls.ts";
 import { revokeWithMethod } from "./revoke-with.ts";
 
 /** Takes over a hold from another process, and renews it. @throws QuorateError `sessionLost` */

@@ -2,8 +2,8 @@
 import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
-import { callOf } from "../operations/operation.ts";
-import { requestId } from "../operations/request-id.ts";
+import { callOf } from "../wire/calls.ts";
+import { requestId } from "../wire/request-id.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import type { Session } from "../../core/recipes/session/session.ts";
 

@@ -1,7 +1,7 @@
 /** Implements the methods of a store on a `Wire` that describes one request per call. */
 import { isReason } from "../../core/errors.ts";
 import type { QueuedCallOptions, Queueing } from "../../core/recipes/queueing.ts";
-import { unless } from "../operations/operation.ts";
+import { unless } from "../wire/calls.ts";
 import type { Call, HttpWire, OperationStore, ClientStore, TxnOptions } from "../wire/wire.ts";
 
 /** @param store sends the requests */

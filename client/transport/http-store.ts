@@ -5,8 +5,8 @@ import type { AsOf, Host, WatchRequest } from "../../core/recipes/client-port.ts
 import { readOf } from "../../core/recipes/requests.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
-import { forgetLostRevision } from "../operations/monotonic-reads.ts";
-import { callOf } from "../operations/operation.ts";
+import { forgetLostRevision } from "../wire/monotonic-reads.ts";
+import { callOf } from "../wire/calls.ts";
 import { callMethods } from "./call-methods.ts";
 import { callQueue } from "./call-queue.ts";
 import type { Endpoint } from "./endpoints.ts";

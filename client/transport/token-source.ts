@@ -2,6 +2,7 @@
 import { type QuorateError, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
+import { isTokenRefusal } from "../wire/calls.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import { acrossRequests } from "./request-context.ts";
 
@@ -22,11 +23,6 @@ export interface TokenSource {
    * @param used what `current` returned for the refused request
    */
   renews(error: QuorateError, used: Promise<string> | undefined): boolean;
-}
-
-/** Whether the store has refused the token itself, and not what it was used for. */
-export function isTokenRefusal(error: unknown): error is QuorateError {
-  return isQuorateError(error) && (error.code === "unauthenticated" || error.reason === "authOldRevision");
 }
 
 /** @param timeoutMs after which a function that has not returned is called again. A Worker drops the call if the request that made it ends */

@@ -1,7 +1,7 @@
 /** The requests of a watch in the v1 API, and how their responses are read. */
 import { type ErrorDetails, type QuorateError, errCompacted } from "../../core/errors.ts";
 import type { WatchRequest } from "../../core/recipes/client-port.ts";
-import { pathWith } from "../operations/operation.ts";
+import { pathWith } from "./calls.ts";
 import { type EventMessage, eventOf, keysQuery } from "./v1-messages.ts";
 import type { WatchCall, WatchForm } from "./wire.ts";
 

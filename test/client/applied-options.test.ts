@@ -1,7 +1,8 @@
 /** A value whose meaning is clear is applied, and any other is refused. ignored-options.test.ts has the names that a call does not know. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type FullClient, enqueue, setLogger } from "../../client/all.ts";
-import { callOf, operationStore } from "../../client/operations/operation.ts";
+import { callOf } from "../../client/wire/calls.ts";
+import { operationStore } from "../../client/operations/operation.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";

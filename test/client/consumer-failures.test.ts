@@ -1,7 +1,8 @@
 /** A consumer that cannot work says so. handles/callbacks.ts has the other callbacks. */
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
 import { type FullClient, setLogger } from "../../client/all.ts";
-import { callOf, operationStore } from "../../client/operations/operation.ts";
+import { callOf } from "../../client/wire/calls.ts";
+import { operationStore } from "../../client/operations/operation.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 

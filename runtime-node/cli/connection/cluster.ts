@@ -12,7 +12,7 @@ import { type Fetch, type HttpStore, type Token } from "../../../client/transpor
 import { knownStore } from "../../../client/transport/known-stores.ts";
 import { TOKEN_SOURCE } from "../../../client/transport/token-source.ts";
 import { isUnknown } from "../../../client/outcome.ts";
-import { idempotencyHeader } from "../../../client/operations/operation.ts";
+import { idempotencyHeader } from "../../../client/wire/request-id.ts";
 import { v1Wire } from "../../../client/wire/v1.ts";
 import type { Call, HttpWire } from "../../../client/wire/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";

@@ -1,7 +1,8 @@
 /** `quorate service maintenance`, and what the other commands for services say about it. */
 import type { Command } from "commander";
-import { callOf, serverOf, unless } from "../../../../client/operations/operation.ts";
-import { requestId } from "../../../../client/operations/request-id.ts";
+import { callOf, unless } from "../../../../client/wire/calls.ts";
+import { serverOf } from "../../../../client/operations/operation.ts";
+import { requestId } from "../../../../client/wire/request-id.ts";
 import { isReason } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";

@@ -3,7 +3,7 @@
  * refuse all such reads. A member says `behind` only after it has caught up with its leader, so one that lags does not cause this.
  */
 import { type QuorateError, errFutureRevision, isReason } from "../../core/errors.ts";
-import type { OperationStore } from "../wire/wire.ts";
+import type { OperationStore } from "./wire.ts";
 
 /** Lowers `seen` if an error shows that the store has lost a revision. @returns the error to throw, which then causes no retry */
 export function forgetLostRevision(store: Pick<OperationStore, "seen">, error: QuorateError): QuorateError {

@@ -1,8 +1,9 @@
 /** Idempotency keys that the client generates, so that a request that a proxy delivers twice takes effect once. */
 import { hexOf } from "../../core/bytes/digest.ts";
+import { errBadField } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
-import { idempotencyHeader } from "./operation.ts";
+import type { Call } from "./wire.ts";
 
 /** Generates the ID of one request. */
 export function newRequestId(host: Pick<Host, "randomBytes">): string {
@@ -26,4 +27,13 @@ export function requestId(host: Pick<Host, "randomBytes">): { readonly headers: 
  */
 export function keyOrRequestId(host: Pick<Host, "randomBytes">, idempotencyKey: string | undefined): ReturnType<typeof idempotencyHeader> {
   return idempotencyKey === undefined ? { ...requestId(host), repeatable: false } : idempotencyHeader(idempotencyKey);
+}
+
+/** The parts of a call that make it safe to repeat, if the caller has given a key. @throws QuorateError `badField` */
+export function idempotencyHeader(idempotencyKey: string | undefined): Pick<Call<unknown>, "headers" | "repeatable"> {
+  if (idempotencyKey === undefined) return { repeatable: false };
+  // The key is sent as a header.
+  if (!/^[\x21-\x7e]{1,256}$/.test(idempotencyKey))
+    throw errBadField("idempotencyKey", "idempotencyKey: must have 1 to 256 visible ASCII characters");
+  return { repeatable: true, headers: { "idempotency-key": idempotencyKey } };
 }

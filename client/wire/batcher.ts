@@ -5,7 +5,7 @@
 import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
 import type { QueuedCallOptions, Queueing } from "../../core/recipes/queueing.ts";
 import { isTransient, isUnknown } from "../../core/recipes/retry.ts";
-import { isTokenRefusal } from "./token-source.ts";
+import { isTokenRefusal } from "./calls.ts";
 
 /** Limit of the server. It rejects larger batches. */
 const BATCH_MAX = 128;

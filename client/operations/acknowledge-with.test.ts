@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../testing/test-store.ts";
-import { Queue, type QueueMessage } from "./queue.ts";
+import { Queue, type QueueMessage } from "../queues/queue.ts";
 import { text } from "../keys/values.ts";
 
 type Handler = (message: QueueMessage<string>) => Promise<unknown>;
