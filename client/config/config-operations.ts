@@ -20,7 +20,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
-import { repeatableKey, requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 /**
  * Publishes changes, all at one revision. Retries have no further effect. The store checks the values against the schema of the namespace.
@@ -42,7 +42,7 @@ export async function publishConfig(
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
     const { revision } = await store
       .call(
-        callOf<AsOf>("PATCH", pathOf(namespace), "revision", patchOf(changes), repeatableKey(context.host, options.idempotencyKey)),
+        callOf<AsOf>("PATCH", pathOf(namespace), "revision", patchOf(changes), alwaysRetried(context.host, options.idempotencyKey)),
         signal,
       )
       .catch((error: unknown) => {
@@ -84,9 +84,9 @@ export function rollBackConfig(
       const changes = differences(await readConfig(context, namespace, { signal }), old);
       await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
     }
-    const once = repeatableKey(context.host, options.idempotencyKey);
+    const identity = alwaysRetried(context.host, options.idempotencyKey);
     return store.call(
-      callOf<AsOf & { changed: string[] }>("POST", `${pathOf(namespace)}/rollback`, "revision", { to, if: ifRevisions }, once),
+      callOf<AsOf & { changed: string[] }>("POST", `${pathOf(namespace)}/rollback`, "revision", { to, if: ifRevisions }, identity),
       signal,
     );
   });
@@ -106,6 +106,6 @@ export async function acknowledgeConfig(
   warnUnknown(context.host, "acknowledgeConfig", options, ["signal", "ttl"]);
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
   return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
-    store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, requestId(context.host)), options.signal),
+    store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, alwaysRetried(context.host)), options.signal),
   );
 }

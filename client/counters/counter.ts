@@ -10,7 +10,7 @@ import { SharedRequests } from "../operations/shared-requests.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { putOnce } from "../operations/put-once.ts";
-import { keyOrRequestId } from "../wire/request-id.ts";
+import { retriedIfRecognized } from "../wire/request-id.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**
@@ -24,7 +24,7 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
     const call = callOf<{ value: number | string } & AsOf>("POST", `/v1/counters/${segmentOf(name)}`, "value", message, {
-      ...keyOrRequestId(context.host, idempotencyKey),
+      ...retriedIfRecognized(context.host, idempotencyKey),
       batchable: true,
     });
     const { value, revision } = await store.call(call, signal);

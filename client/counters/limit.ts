@@ -10,7 +10,7 @@ import { within } from "../../core/recipes/scope.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
-import { keyOrRequestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 import { formatDuration, parseDurationOption } from "../warnings.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
@@ -46,8 +46,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     const given = rule && { limit: rule.limit, per: formatDuration(parseDurationOption(rule.per, "per"), "per"), burst: rule.burst };
     const path = `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%2E")}`;
     const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
-      ...keyOrRequestId(context.host, idempotencyKey),
-      repeatable: true,
+      ...alwaysRetried(context.host, idempotencyKey),
       batchable: true,
       decode: (body, headers: Pick<Headers, "get">) => ({
         ...parseResponse<Pick<Taken, "taken" | "remaining" | "resetMs" | "limit">>(body, "taken"),

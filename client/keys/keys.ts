@@ -14,7 +14,7 @@ import type { KeyRange, KeyValue, LeaseId, Operation } from "../../core/store/co
 import type { WatchEvent } from "../../core/store/watch/watcher.ts";
 import { operationStore } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
-import { keyOrRequestId } from "../wire/request-id.ts";
+import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { acknowledgeWith } from "../operations/acknowledge-with.ts";
 import { type Guard, type TypedKey, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
@@ -307,15 +307,15 @@ export class Keys<T, In = T> {
   async #putAt(store: OperationStore, path: string, key: string, value: Bytes, options: PutOptions): Promise<number> {
     const { ifRevision, ack, signal } = options;
     // A conditional write is also retried after an unknown outcome.
-    const once = { ...keyOrRequestId(this.#context.host, options.idempotencyKey), ...(ifRevision !== undefined && { repeatable: true }) };
+    const identity = (ifRevision === undefined ? retriedIfRecognized : alwaysRetried)(this.#context.host, options.idempotencyKey);
     const send = (): Promise<AsOf> => {
       const headers = {
-        ...once.headers,
+        ...identity.headers,
         ...(ifRevision !== undefined && { "if-match": `"${ifRevision}"` }),
         ...(ack && { "quorate-ack": ack.receipt }),
       };
       return store.call(
-        callOf<AsOf>("PUT", path, "revision", undefined, { ...once, headers, body: toUint8Array(value), batchable: true }),
+        callOf<AsOf>("PUT", path, "revision", undefined, { ...identity, headers, body: toUint8Array(value), batchable: true }),
         signal,
       );
     };

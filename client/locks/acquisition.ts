@@ -22,7 +22,7 @@ import { mustLeave } from "./must-leave.ts";
 import { type Query, callOf, pathWith } from "../wire/calls.ts";
 import { operationStore, withWaitTimeout } from "../operations/operation.ts";
 import { type Wait, type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 import { revokeWithMethod } from "../session/revoke-with.ts";
 
 /** Describes a lock, semaphore or election to acquire. */
@@ -279,7 +279,7 @@ export function releaseByLease(
 ): Promise<void> {
   return store.call(
     callOf("DELETE", pathWith(`${at}/${lease}`, { keep: keepsLease }), undefined, undefined, {
-      ...requestId(host),
+      ...alwaysRetried(host),
       lane: "release",
       isCleanUp,
       batchable: true,

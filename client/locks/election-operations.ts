@@ -12,7 +12,7 @@ import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
 
@@ -84,7 +84,7 @@ export function releaseCandidature(context: RecipeContext, name: string, lease: 
  */
 export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
   return runOperation("transferElection", local.transferElection, [context, name, to], (store) =>
-    store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, requestId(context.host))),
+    store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, alwaysRetried(context.host))),
   );
 }
 

@@ -7,7 +7,7 @@ import { jsonNumber, withJson } from "../../core/recipes/with-json.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 /** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
 export function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
@@ -20,7 +20,7 @@ export function checkFence(context: RecipeContext, name: string, fence: bigint, 
           `/v1/fences/${segmentOf(name)}`,
           "fence",
           { fence: jsonNumber(fence) },
-          { ...requestId(context.host), batchable: true },
+          { ...alwaysRetried(context.host), batchable: true },
         ),
         options.signal,
       );

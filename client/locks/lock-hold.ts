@@ -17,7 +17,7 @@ import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "../wire/v
 import type { ClientStore, TxnOptions } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
 import { parseResponse, pathWith } from "../wire/calls.ts";
-import { repeatableKey } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 /** Other clients may be waiting for the lock. */
 const QUEUEING: Queueing = { lane: "release" };
@@ -156,7 +156,7 @@ async function sendGuarded(
     if (!succeeded) throw errStaleHolder();
     return { ...(responses[0] as TxnResult), revision };
   }
-  const headers = { ...repeatableKey(context.host, options.idempotencyKey).headers, "quorate-guard": hold.guardHeader };
+  const headers = { ...alwaysRetried(context.host, options.idempotencyKey).headers, "quorate-guard": hold.guardHeader };
   const call = { method: "POST", headers, body: messageJson(txnMessage(request)), repeatable: true, batchable: true, decode: parseResult };
   const send = (release: boolean) => store.call({ ...call, ...QUEUEING, path: pathWith("/v1/txn", { release }) }, options.signal);
   try {

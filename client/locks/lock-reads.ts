@@ -14,7 +14,7 @@ import type { TypedKey } from "../keys/txn.ts";
 import { type KeyValueMessage, keyValueOf } from "../wire/v1-messages.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
-import { requestId } from "../wire/request-id.ts";
+import { type RequestIdentity, alwaysRetried } from "../wire/request-id.ts";
 import { decodeValue, keySource } from "../keys/decode.ts";
 
 type ReadKey = string | TypedKey<never, unknown>;
@@ -62,7 +62,7 @@ export class LockReader {
   /** What the latest response has carried. */
   #granted: readonly KeyValue[] | undefined;
   /** For the headers of a request that was sent again without the keys, its new ID. */
-  readonly #newIds = new Map<Call<unknown>["headers"], ReturnType<typeof requestId>>();
+  readonly #newIds = new Map<Call<unknown>["headers"], RequestIdentity>();
 
   /** @throws QuorateError `badField` */
   constructor(context: RecipeContext, read: LockRead, options: LockOptions) {
@@ -111,7 +111,7 @@ export class LockReader {
     // A server of an earlier release. The request differs, so it needs a new ID; its lease still makes it idempotent.
     this.#query = this.#granted = undefined;
     await this.checkPermission();
-    if (call.headers) this.#newIds.set(call.headers, requestId(host));
+    if (call.headers) this.#newIds.set(call.headers, alwaysRetried(host));
     return store.call(resumedCall({ ...call, ...this.#newIds.get(call.headers) }, host.monotonicMs() - sentMs), signal);
   }
 

@@ -17,7 +17,7 @@ import { runOperation, operationStore, withWaitTimeout } from "../operations/ope
 import { parseResponse, callOf, pathWith, unless } from "../wire/calls.ts";
 import { LockHold } from "./lock-hold.ts";
 import { type LockRead, type LockReadOptions, LockReader, type LockValues, strictValues } from "./lock-reads.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
 
@@ -177,7 +177,7 @@ export function releaseLock(context: RecipeContext, name: string, lease: LeaseId
 export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
   const path = pathWith(resourceOf(name).at, { force: true, id: randomLease(context) });
   const call = callOf<LockEntry | null>("DELETE", path, undefined, undefined, {
-    ...requestId(context.host),
+    ...alwaysRetried(context.host),
     decode: (body) => (body === "" ? null : parseResponse<LockEntry>(body, "lease")),
   });
   const store = operationStore(context);

@@ -12,13 +12,13 @@ import { randomLease } from "../../core/recipes/session/session.ts";
 import type { Cancel } from "../../core/recipes/session/undo.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
 import { callOf, parseResponse } from "../wire/calls.ts";
-import { requestId } from "../wire/request-id.ts";
+import { type RequestIdentity, alwaysRetried } from "../wire/request-id.ts";
 
 /** After this time, the store may have dropped the record of the original, so its absence proves nothing. */
 const RECORD_MS = 60_000;
 
 /** A request ID, and the means to cancel the request that is sent with it. */
-export interface CancellableRequest extends ReturnType<typeof requestId> {
+export interface CancellableRequest extends RequestIdentity {
   /** Resolves to false if the request has had no effect and never will. */
   readonly cancel: Cancel;
 }
@@ -30,7 +30,7 @@ export interface CancellableRequest extends ReturnType<typeof requestId> {
  */
 export function cancellableRequest(context: RecipeContext, store: OperationStore, at = "/v1/locks/-"): CancellableRequest {
   const { host } = context;
-  const id = requestId(host);
+  const id = alwaysRetried(host);
   const sentMs = host.monotonicMs();
   let release: Call<boolean> | undefined;
   const cancel = async (): Promise<boolean> => {

@@ -6,7 +6,7 @@ import * as local from "./recipes-here.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { runOperation } from "./operation.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 /**
  * Deletes a queue with its messages in all states, its settings and its condition. Waiting consumers continue to wait, and the name can be
@@ -41,5 +41,5 @@ export function deleteLimit(context: RecipeContext, name: string, options: CallO
 
 /** Sends a deletion with a request ID, so that a retry does not delete what was written since the first attempt. */
 export function sendDelete({ host }: RecipeContext, store: OperationStore, path: string, { signal }: CallOptions): Promise<void> {
-  return store.call(callOf("DELETE", path, undefined, undefined, requestId(host)), signal);
+  return store.call(callOf("DELETE", path, undefined, undefined, alwaysRetried(host)), signal);
 }

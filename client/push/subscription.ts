@@ -3,7 +3,7 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { SubscriptionSource } from "../../core/recipes/push/subscription-events.ts";
 import { callOf, unless } from "../wire/calls.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 import { type Target, type TargetSettings, pushServer, sendCommand } from "./target.ts";
 
 export type { SubscriptionSource };
@@ -49,7 +49,7 @@ export async function setSubscription(
   spec: SubscriptionSpec,
   options: CallOptions = {},
 ): Promise<DeclaredSubscription> {
-  const call = callOf<DeclaredSubscription>("PUT", subscriptionPath(name), "source", spec, requestId(context.host));
+  const call = callOf<DeclaredSubscription>("PUT", subscriptionPath(name), "source", spec, alwaysRetried(context.host));
   return pushServer(context).call(call, options.signal);
 }
 

@@ -6,7 +6,7 @@ import type { OperationStore } from "../wire/wire.ts";
 import { callOf, unless } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
 import { queuePath } from "../queues/queue-operations.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 /** Where the messages of a queue are sent, and how. It has exactly one of `url`, `service` and `binding`. */
 export interface Target {
@@ -121,7 +121,7 @@ export interface RotateOptions extends CallOptions {
  * @throws QuorateError `badField`, also if the operator does not allow the host
  */
 export async function setTarget(context: RecipeContext, queue: string, target: Target, options: CallOptions = {}): Promise<DeclaredTarget> {
-  const call = callOf<DeclaredTarget>("PUT", targetPath(queue), "secret", target, requestId(context.host));
+  const call = callOf<DeclaredTarget>("PUT", targetPath(queue), "secret", target, alwaysRetried(context.host));
   return pushServer(context).call(call, options.signal);
 }
 
@@ -165,7 +165,7 @@ export async function targetSecret(context: RecipeContext, queue: string, option
 
 /** Replaces the secret of a target. @returns the new one @throws QuorateError `keyAbsent` if there is no target; `badField` */
 export async function rotateSecret(context: RecipeContext, queue: string, { signal, ...change }: RotateOptions = {}): Promise<string> {
-  const call = callOf<Secret>("POST", `${targetPath(queue)}/rotate`, "secret", change, requestId(context.host));
+  const call = callOf<Secret>("POST", `${targetPath(queue)}/rotate`, "secret", change, alwaysRetried(context.host));
   return (await pushServer(context).call(call, signal)).secret;
 }
 
@@ -192,7 +192,7 @@ function targetPath(queue: string): string {
 
 /** Sends a write whose response has no result. */
 export async function sendCommand(context: RecipeContext, method: string, path: string, { signal }: CallOptions): Promise<void> {
-  return pushServer(context).call(callOf<void>(method, path, undefined, undefined, requestId(context.host)), signal);
+  return pushServer(context).call(callOf<void>(method, path, undefined, undefined, alwaysRetried(context.host)), signal);
 }
 
 /** Returns the store, for operations that cannot run in the client. @throws QuorateError `unsupported` for a custom store */

@@ -8,7 +8,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { parseResponse, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
-import { repeatableKey, requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
   readonly oldestAgeMs: number | null;
@@ -31,12 +31,12 @@ export function redriveDead(context: RecipeContext, name: string, options: Redri
     const dead = `${queuePath(name)}/dead`;
     if (id !== undefined) {
       const call = callOf("POST", `${dead}/${segmentOf(id, "id")}/redrive`, undefined, undefined, {
-        ...repeatableKey(context.host),
+        ...alwaysRetried(context.host),
         decode: oneIn,
       });
       return unless("keyAbsent", store.call(call, signal), 0);
     }
-    const call = callOf<Counted>("POST", `${dead}/redrive`, "count", undefined, repeatableKey(context.host));
+    const call = callOf<Counted>("POST", `${dead}/redrive`, "count", undefined, alwaysRetried(context.host));
     for (let left = Infinity; ;) {
       try {
         return (await store.call(call, signal)).count;
@@ -63,7 +63,7 @@ function oneIn(body: string): number {
 /** Deletes the dead messages. @returns their number */
 export function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
   return runOperation("purgeDead", local.purgeDead, [context, name, options], async (store) => {
-    const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, repeatableKey(context.host));
+    const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, alwaysRetried(context.host));
     return (await store.call(call, options.signal)).count;
   });
 }
@@ -82,7 +82,7 @@ export function setGate(context: RecipeContext, name: string, gate: Gate): Promi
       ...(kind === "members" && { group: gate.group }),
       ...(kind === "has" && { item: gate.item }),
     };
-    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...fields }, requestId(context.host)));
+    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...fields }, alwaysRetried(context.host)));
   });
 }
 
@@ -96,7 +96,7 @@ export function readGate(context: RecipeContext, name: string, options: ReadOpti
 /** Removes the condition of a queue. */
 export function removeGate(context: RecipeContext, name: string): Promise<void> {
   return runOperation("removeGate", local.removeGate, [context, name], (store) =>
-    store.call(callOf("DELETE", conditionPath(name), undefined, undefined, requestId(context.host))),
+    store.call(callOf("DELETE", conditionPath(name), undefined, undefined, alwaysRetried(context.host))),
   );
 }
 

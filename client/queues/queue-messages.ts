@@ -6,7 +6,7 @@ import { type BytesMessage, bytesOf } from "../wire/v1-messages.ts";
 import { callOf, pathWith, unless } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
 import { queuePath } from "./queue-operations.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 
 /** Options of `Queue.delayed`. */
 export interface ListMessagesOptions extends CallOptions {
@@ -43,13 +43,13 @@ export async function countRetries(context: RecipeContext, name: string, options
 
 /** Makes all messages that wait for a retry visible. @returns their number */
 export async function runRetries(context: RecipeContext, name: string, options?: CallOptions): Promise<number> {
-  const call = callOf<{ count: number }>("POST", `${queuePath(name)}/retries/run`, "count", undefined, requestId(context.host));
+  const call = callOf<{ count: number }>("POST", `${queuePath(name)}/retries/run`, "count", undefined, alwaysRetried(context.host));
   return (await serverOf(context, "retrying messages").call(call, options?.signal)).count;
 }
 
 /** Makes one message visible. @returns false if it does not wait for a retry */
 export async function runRetry(context: RecipeContext, name: string, id: string, options?: CallOptions): Promise<boolean> {
-  const call = callOf<void>("POST", `${queuePath(name)}/retries/${segmentOf(id, "id")}/run`, undefined, undefined, requestId(context.host));
+  const call = callOf<void>("POST", `${queuePath(name)}/retries/${segmentOf(id, "id")}/run`, undefined, undefined, alwaysRetried(context.host));
   return (await unless("keyAbsent", serverOf(context, "retrying messages").call(call, options?.signal), false)) !== false;
 }
 
@@ -87,6 +87,6 @@ async function list<M extends Peeked>(
 }
 
 async function remove(context: RecipeContext, name: string, path: string, options?: CallOptions): Promise<void> {
-  const call = callOf<void>("DELETE", `${queuePath(name)}/${path}`, undefined, undefined, requestId(context.host));
+  const call = callOf<void>("DELETE", `${queuePath(name)}/${path}`, undefined, undefined, alwaysRetried(context.host));
   return serverOf(context, "deleting messages").call(call, options?.signal);
 }

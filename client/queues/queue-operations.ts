@@ -18,7 +18,7 @@ import { pollOnce } from "../operations/polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
 import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { formatDuration, warnIgnored } from "../warnings.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
@@ -177,9 +177,8 @@ function takeCall(
   });
   const message = done.length === 0 ? undefined : { acknowledge: done };
   return callOf("POST", path, undefined, message, {
-    ...requestId(host),
-    // With an earlier server release, a retry takes the next messages, and the first ones are redelivered.
-    repeatable: !pop,
+    // A store that does not recognize the retry takes the next messages. The first ones are then redelivered, unless they were popped.
+    ...(pop ? retriedIfRecognized(host) : alwaysRetried(host)),
     lane: done.length > 0 ? "release" : "acquire",
     ...(waitMs > 0 && { waitMs }),
     decode: (body, headers: Head) => {

@@ -9,7 +9,7 @@ import { type Part, batched } from "../wire/batcher.ts";
 import { bytesMessage } from "../wire/v1-messages.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import { callOf } from "../wire/calls.ts";
-import { keyOrRequestId } from "../wire/request-id.ts";
+import { retriedIfRecognized } from "../wire/request-id.ts";
 
 /** One call of `enqueue`. */
 interface Put extends Pick<EnqueueOptions, "idempotencyKey" | "itemName" | "signal"> {
@@ -36,7 +36,7 @@ export async function sendMessages(store: OperationStore, host: Host, put: Put):
   const { queue, path, bodies, idempotencyKey, itemName, signal } = put;
   signal?.throwIfAborted();
   const post = async (messages: string, queueing?: Queueing & { repeatable: boolean }, over?: AbortSignal): Promise<string[]> => {
-    const more = { body: `{"messages":[${messages}]}`, ...keyOrRequestId(host, idempotencyKey), ...queueing, batchable: true };
+    const more = { body: `{"messages":[${messages}]}`, ...retriedIfRecognized(host, idempotencyKey), ...queueing, batchable: true };
     return (await store.call(callOf<{ ids: string[] }>("POST", path, "ids", undefined, more), over)).ids;
   };
   const postBatch = async (messages: readonly string[], _repeatable: boolean, queueing: Queueing): Promise<string[][]> => {

@@ -5,7 +5,7 @@ import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as p
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
 import { callOf, unless } from "../wire/calls.ts";
-import { keyOrRequestId, requestId } from "../wire/request-id.ts";
+import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { type Target, pushServer, sendCommand } from "../push/target.ts";
 import { formatDuration } from "../warnings.ts";
 
@@ -31,7 +31,7 @@ export async function putSchedule(
       schedulePath(name),
       "revision",
       { every: formatDuration(every, "every"), cron, tz, queue, body, catchUp, overlap, target },
-      requestId(context.host),
+      alwaysRetried(context.host),
     ),
     options.signal,
   );
@@ -44,7 +44,7 @@ export async function putSchedule(
 export function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
   return runOperation("runSchedule", local.runSchedule, [context, name, options], (store) =>
     store.call(
-      callOf("POST", `${schedulePath(name)}/run`, "revision", undefined, keyOrRequestId(context.host, options.idempotencyKey)),
+      callOf("POST", `${schedulePath(name)}/run`, "revision", undefined, retriedIfRecognized(context.host, options.idempotencyKey)),
       options.signal,
     ),
   );

@@ -15,7 +15,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
-import { keyOrRequestId } from "../wire/request-id.ts";
+import { retriedIfRecognized } from "../wire/request-id.ts";
 import { refuseMessageTime } from "./message-time.ts";
 import { warnIgnored } from "../warnings.ts";
 
@@ -29,7 +29,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   warnIgnored("publish", ignored);
   const bytes = asBytes(value);
   return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {
-    const more = { ...keyOrRequestId(context.host, idempotencyKey), body: toUint8Array(bytes) };
+    const more = { ...retriedIfRecognized(context.host, idempotencyKey), body: toUint8Array(bytes) };
     return (
       await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, { ...more, batchable: true }), signal)
     ).revision;

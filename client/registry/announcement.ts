@@ -7,7 +7,7 @@ import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
 import type { Call } from "../wire/wire.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
-import { requestId } from "../wire/request-id.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
 import { warnOnce } from "../warnings.ts";
 import { unitWarning } from "../../core/recipes/unit-warning.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
@@ -81,7 +81,7 @@ function instancePath(name: string, id: string): string {
 
 /** @throws QuorateError `badField` */
 function headersOf({ host }: RecipeContext, secret: string | undefined): Pick<Call<unknown>, "headers"> {
-  if (secret === undefined) return requestId(host);
+  if (secret === undefined) return alwaysRetried(host);
   if (!/^[\x21-\x7e]+$/.test(secret)) throw errBadField("secret", "secret: must consist of visible ASCII characters");
-  return { headers: { ...requestId(host).headers, "quorate-secret": secret } };
+  return { headers: { ...alwaysRetried(host).headers, "quorate-secret": secret } };
 }

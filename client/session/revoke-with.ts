@@ -3,7 +3,7 @@ import { isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
 import { callOf } from "../wire/calls.ts";
-import { requestId } from "../wire/request-id.ts";
+import { retriedIfRecognized } from "../wire/request-id.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import type { Session } from "../../core/recipes/session/session.ts";
 
@@ -27,7 +27,7 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore,
       // After a lost response, a retry finds no key. That must not be reported as a lost hold.
       let isRetry = false;
       const onUnknown = (): void => void (isRetry = true);
-      const once = { headers: { ...requestId(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
+      const once = { headers: { ...retriedIfRecognized(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
       // A release by name keeps a lease that has other holds.
       const [, , kind = "", name] = key.split("/");
       const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;

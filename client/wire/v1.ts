@@ -10,7 +10,7 @@ import { unlessAborted } from "../../core/recipes/scope.ts";
 import type { RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
 import { repeatIfRevisionLost } from "./monotonic-reads.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "./calls.ts";
-import { keyOrRequestId, requestId } from "./request-id.ts";
+import { retriedIfRecognized } from "./request-id.ts";
 import { batched } from "./batcher.ts";
 import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
 import { watchCall } from "./v1-watch.ts";
@@ -80,7 +80,7 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<Ht
         decode,
         ...queueing,
         onUnknown: () => void (mayBeApplied = !repeatable),
-        ...(!repeatable && requestId(host)),
+        ...(!repeatable && retriedIfRecognized(host)),
       });
     } catch (error) {
       if (results.length === 0 || !isQuorateError(error)) throw error;
@@ -97,8 +97,9 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<Ht
     // These options cannot be batched, because they would apply to all calls.
     const isUnbatched = serializable || minRevision || idempotencyKey !== undefined;
     const alone = () => {
-      const once = repeatable && idempotencyKey === undefined ? undefined : keyOrRequestId(host, idempotencyKey);
-      const own = { ...once, headers: { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...once?.headers } };
+      const identity = repeatable && idempotencyKey === undefined ? undefined : retriedIfRecognized(host, idempotencyKey);
+      const headers = { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...identity?.headers };
+      const own = { ...identity, headers };
       const decode = (body: string) => doneOf(store, JSON.parse(body) as Done);
       const path = pathWith("/v1/txn", { serializable });
       // A member without a leader refuses a whole batch, but serves a serializable read.

@@ -195,7 +195,8 @@ export class Cluster {
       method,
       path,
       ...body,
-      ...(method === "GET" ? { repeatable: true } : idempotencyHeader(key)),
+      repeatable: method === "GET" || key !== undefined,
+      ...(method !== "GET" && key !== undefined && { headers: idempotencyHeader(key) }),
       decode: (text) => (text === "" ? undefined : JSON.parse(text)) as T,
     });
   }

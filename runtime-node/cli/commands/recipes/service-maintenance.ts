@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { callOf, unless } from "../../../../client/wire/calls.ts";
 import { serverOf } from "../../../../client/operations/operation.ts";
-import { requestId } from "../../../../client/wire/request-id.ts";
+import { alwaysRetried } from "../../../../client/wire/request-id.ts";
 import { isReason } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
@@ -50,7 +50,7 @@ export function maintenance(): Command {
 async function send(client: RecipeContext, method: string, { name, id }: InstanceId): Promise<void> {
   const path = `/v1/services/${segmentOf(name)}/${segmentOf(id, "id")}/maintenance`;
   try {
-    await serverOf(client, "maintenance").call(callOf<void>(method, path, undefined, undefined, requestId(client.host)));
+    await serverOf(client, "maintenance").call(callOf<void>(method, path, undefined, undefined, alwaysRetried(client.host)));
   } catch (error) {
     // An unknown instance has the same reason.
     const isUnknownPath = isReason(error, "nothingThere") && error.message.includes("/v1/openapi.json");
