@@ -66,6 +66,15 @@ export function deferVerification(server: TlsServer): void {
   server.on("keylog", (_, socket) => (internal(socket)._rejectUnauthorized = false));
 }
 
+/** Calls a function when a server's handshake has ended, before Node checks the client's certificate, which discards the rest of its chain. */
+export function beforeVerification(server: TlsServer, listener: (socket: TLSSocket) => void): void {
+  function onSecure(this: TLSSocket): void {
+    listener(this);
+  }
+  // A handshake has several of these events.
+  server.on("keylog", (_, socket) => socket.off("secure", onSecure).prependOnceListener("secure", onSecure));
+}
+
 /** Whether Node has left it to the caller to close this connection if its certificate is invalid. */
 export const isVerificationDeferred = (socket: TLSSocket): boolean => internal(socket)._rejectUnauthorized === false;
 

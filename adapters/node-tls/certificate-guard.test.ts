@@ -4,7 +4,7 @@ import { type ConnectionOptions, type SecureContextOptions, type Server, connect
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Authority, type CertificateOptions, type Issued, hasOpenssl, text } from "../../test/helpers/authority.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
-import { guardCertificates } from "./certificate-guard.ts";
+import { type GuardedTls, chainOf, guardCertificates } from "./certificate-guard.ts";
 
 /** A legacy extension that predates extended key usage. OpenSSL rejects clients with this value. */
 const OLD = "nsCertType=server";
@@ -22,11 +22,11 @@ const keysOf = ({ cert, key }: Issued, ...more: string[]): ConnectionOptions => 
 });
 
 /** @param requiresCertificate whether clients need one */
-async function listen(requiresCertificate: boolean): Promise<Server> {
+async function listen(requiresCertificate: boolean, more: Partial<GuardedTls> = {}): Promise<Server> {
   const target = { requestCert: requiresCertificate, rejectUnauthorized: requiresCertificate };
   const made = createServer({ ...options, ...target }, (socket) => socket.end("accepted"));
   made.on("tlsClientError", () => {});
-  guardCertificates(made, { current: () => options, requiresCertificate, refuse: () => null }, (socket, reason) => {
+  guardCertificates(made, { current: () => options, requiresCertificate, refuse: () => null, ...more }, (socket, reason) => {
     refused.push(reason);
     socket.destroy();
   });
@@ -81,6 +81,15 @@ describe.skipIf(!hasOpenssl())("a server that trusts an authority", () => {
     expect(await outcome({ ...keys, session })).toBe("accepted");
   });
 
+  test.each(["TLSv1.2", "TLSv1.3"] as const)(
+    "keeps the intermediate certificates of a client for further checks, with %s",
+    async (maxVersion) => {
+      const checking = await listen(true, { checksChain: true, refuse: (socket) => chainOf(socket)[1]?.subject ?? "none" });
+      expect(await outcome({ ...keysOf(middle.issue("below"), middle.cert), maxVersion }, checking)).toBe("CN=middle");
+      checking.close();
+    },
+  );
+
   test("accepts clients without a certificate if they need none", async () => {
     const open = await listen(false);
     expect(await outcome({}, open)).toBe("accepted");
@@ -113,12 +122,8 @@ describe.skipIf(!hasOpenssl())("a server that trusts an authority", () => {
     expect(await outcome(keysOf(forged, client.cert, forger.cert))).toMatch(/INVALID_PURPOSE|SELF_SIGNED|UNABLE/);
   });
 
-  test("uses renewed files for the next connection: revocations and an intermediate CA", async () => {
-    const [before, revoked] = [options, issue("revoked", OLD)];
-    authority.revoke(revoked);
-    options = { ...before, crl: [text(authority.revocationList())] };
-    expect(await outcome(keysOf(revoked))).toBe("CERT_REVOKED");
-    expect(await outcome(keysOf(issue("valid", OLD)))).toBe("accepted");
+  test("uses renewed files for the next connection: an intermediate CA", async () => {
+    const before = options;
     options = { ...before, ca: [text(middle.cert)] };
     expect(await outcome(keysOf(middle.issue("own")))).toBe("accepted");
     expect(await outcome(keysOf(middle.issue("own-old", { extensions: [OLD] })))).toBe("accepted");

@@ -9,16 +9,21 @@
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, SecureContextOptions, Server, TLSSocket } from "node:tls";
 import { isClientOf } from "./certificate-path.ts";
-import { trustPartialChains, deferVerification, isVerificationDeferred } from "../node-internals/node-internals.ts";
+import { beforeVerification, trustPartialChains, deferVerification, isVerificationDeferred } from "../node-internals/node-internals.ts";
 
 export interface GuardedTls {
   /** Settings for the next connection. Returns the same object until the certificates change. */
   current(): SecureContextOptions;
   /** Whether clients must present a valid certificate. */
   readonly requiresCertificate: boolean;
+  /** Whether `refuse` calls `chainOf`, for which the chain of every client has to be kept. */
+  readonly checksChain?: boolean;
   /** @returns why a valid certificate is rejected. null: it is accepted */
   refuse(socket: TLSSocket): string | null;
 }
+
+/** From the end of a handshake until the connection is accepted or refused. */
+const keptChains = new WeakMap<TLSSocket, readonly X509Certificate[]>();
 
 /**
  * Closes disallowed connections before anything is read from them, and applies renewed certificates to new connections.
@@ -35,10 +40,12 @@ export function guardCertificates(server: Server, tls: GuardedTls, onRefused: (s
     trustPartialChains(server, used);
   });
   if (tls.requiresCertificate) deferVerification(server);
+  if (tls.checksChain) beforeVerification(server, (socket) => keptChains.set(socket, chainOf(socket)));
   const takers = server.listeners("secureConnection") as ((socket: TLSSocket) => void)[];
   server.removeAllListeners("secureConnection");
   server.on("secureConnection", (socket) => {
     const reason = (tls.requiresCertificate ? problemOf(socket, used) : null) ?? tls.refuse(socket);
+    keptChains.delete(socket);
     if (reason !== null) return onRefused(socket, reason);
     for (const take of takers) take.call(server, socket);
   });
@@ -68,8 +75,10 @@ function isAccepted(socket: TLSSocket, options: SecureContextOptions): boolean {
   return true;
 }
 
-/** The client's certificate chain, leaf first. Call it before `getPeerX509Certificate`, which removes the rest of the chain. */
-function chainOf(socket: TLSSocket): X509Certificate[] {
+/** The other side's certificate chain, leaf first. Call it before `getPeerX509Certificate`, which removes the rest of the chain. */
+export function chainOf(socket: TLSSocket): readonly X509Certificate[] {
+  const kept = keptChains.get(socket);
+  if (kept !== undefined) return kept;
   const chain: X509Certificate[] = [];
   let next: DetailedPeerCertificate | undefined = socket.getPeerCertificate(true);
   while (next?.raw !== undefined) {

@@ -2,15 +2,16 @@
  * Checks that a certificate chains to a trusted CA and is valid for client authentication.
  *
  * OpenSSL also checks legacy extensions, and so rejects certificates that Go accepts. It continues after an error and reports the last one.
- * If that concerns the purpose, then signatures, validity, revocation and names have passed. The checks that precede the purpose are
+ * If that concerns the purpose, then signatures, validity and names have passed. The checks that precede the purpose are
  * repeated here, on an independently built path. Source: RFC 5280 sections 4.2 and 6.1; x509_vfy.c of OpenSSL
  */
 import type { X509Certificate } from "node:crypto";
+import { derValues, signedFields } from "./der.ts";
 
 const CLIENT_AUTH = "1.3.6.1.5.5.7.3.2";
 const ANY_USAGE = "2.5.29.37.0";
 /** Longer paths do not occur. */
-const PATH_MAX = 8;
+export const PATH_MAX = 8;
 
 /**
  * Extensions that may be critical, as hexadecimal object identifiers: key usage, alternative name, basic constraints, name constraints,
@@ -53,27 +54,10 @@ function isUsable(one: X509Certificate, nowMs: number): boolean {
 
 /** @param der a certificate that OpenSSL has read @returns their object identifiers, in hexadecimal */
 function criticalExtensions(der: Buffer): string[] {
-  const [certificate] = parts(der);
-  const [signed] = parts(certificate!.content);
-  const extensions = parts(signed!.content).find(({ tag }) => tag === 0xa3);
+  const extensions = signedFields(der).find(({ tag }) => tag === 0xa3);
   if (extensions === undefined) return [];
-  return parts(parts(extensions.content)[0]!.content).flatMap(({ content }) => {
-    const [id, critical] = parts(content);
+  return derValues(derValues(extensions.content)[0]!.content).flatMap(({ content }) => {
+    const [id, critical] = derValues(content);
     return critical!.tag === 0x01 && critical!.content[0] !== 0 ? [id!.content.toString("hex")] : [];
   });
-}
-
-/** Splits DER into its values. Source: X.690 section 8.1 */
-function parts(der: Buffer): { readonly tag: number; readonly content: Buffer }[] {
-  const found = [];
-  for (let at = 0; at < der.length;) {
-    const tag = der[at]!;
-    const first = der[at + 1]!;
-    const lengthBytes = first < 0x80 ? 0 : first - 0x80;
-    const length = lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes);
-    const from = at + 2 + lengthBytes;
-    found.push({ tag, content: der.subarray(from, from + length) });
-    at = from + length;
-  }
-  return found;
 }

@@ -10,6 +10,7 @@ import type { TlsSource } from "./tls-source.ts";
 export class ListenerTls implements GuardedTls {
   /** Whether clients without a certificate from a trusted authority are refused. */
   readonly requiresCertificate: boolean;
+  readonly checksChain: boolean;
   readonly #source: TlsSource;
   readonly #allowedHostnames: string | undefined;
   readonly #namesAreUsers: boolean;
@@ -19,6 +20,7 @@ export class ListenerTls implements GuardedTls {
     this.#source = source;
     // As in etcd, configuring authorities implies that clients need a certificate.
     this.requiresCertificate = settings["client-cert-auth"] || settings["trusted-ca-file"] !== undefined;
+    this.checksChain = settings["client-crl-file"] !== undefined;
     this.#allowedHostnames = settings["client-cert-allowed-hostname"];
     this.#namesAreUsers = settings["client-cert-auth"];
   }
@@ -48,6 +50,8 @@ export class ListenerTls implements GuardedTls {
 
   /** Checks a client with a valid certificate. @returns the reason to refuse it, or null */
   refuse(socket: TLSSocket): string | null {
+    const revoked = this.#source.refuseRevoked(socket);
+    if (revoked !== null) return revoked;
     const names = this.#allowedHostnames;
     if (names === undefined || isNamedAny(socket, names)) return null;
     return `the client's certificate is not for ${names} (--client-cert-allowed-hostname)`;

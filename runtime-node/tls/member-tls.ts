@@ -8,6 +8,7 @@ import type { TlsSource } from "./tls-source.ts";
 
 export class MemberTls implements PeerTls {
   readonly requiresCertificate: boolean;
+  readonly checksChain: boolean;
   readonly verifiesServer: boolean;
   readonly #source: TlsSource;
   readonly #client: TlsSource;
@@ -23,6 +24,7 @@ export class MemberTls implements PeerTls {
     this.#client = client;
     // As in etcd, configuring authorities implies that other members need a certificate.
     this.requiresCertificate = settings["peer-client-cert-auth"] || settings["peer-trusted-ca-file"] !== undefined;
+    this.checksChain = settings["peer-crl-file"] !== undefined;
     this.verifiesServer = !isSelfMade;
     this.#commonNames = settings["peer-cert-allowed-cn"];
     this.#hostnames = settings["peer-cert-allowed-hostname"];
@@ -33,6 +35,7 @@ export class MemberTls implements PeerTls {
   }
 
   asClient(): SecureContextOptions {
+    this.refresh(); // `refuse` uses the lists of the other source
     return this.#client.current();
   }
 
@@ -48,6 +51,8 @@ export class MemberTls implements PeerTls {
   }
 
   refuse(socket: TLSSocket): string | null {
+    const revoked = this.#source.refuseRevoked(socket);
+    if (revoked !== null) return revoked;
     const [names, hosts] = [this.#commonNames, this.#hostnames];
     const name = commonNameOf(socket);
     if (names !== undefined && !isOneOf(names, name))

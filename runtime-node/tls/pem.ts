@@ -35,6 +35,9 @@ export const isDer = (content: Buffer): boolean =>
 /** Writes DER as PEM. */
 export const derAsPem = (label: string, der: Buffer): string => pemOf(label, der.toString("base64"), []);
 
+/** The content of a block without headers. */
+export const pemAsDer = (text: string): Buffer => Buffer.from(text.replaceAll(/-----[A-Z0-9 ]+-----/g, ""), "base64");
+
 function pemOf(label: string, base64: string, headers: readonly string[]): string {
   const lines = [...headers, ...(headers.length === 0 ? [] : [""]), ...(base64.match(/.{1,64}/g) ?? [])];
   return `-----BEGIN ${label}-----\n${lines.join("\n")}\n-----END ${label}-----\n`;

@@ -85,10 +85,10 @@ describe.skipIf(!hasOpenssl())("readTlsFiles()", () => {
     expect(() => read({ ca: write("empty.pem", "") })).toThrow("which contains no PEM certificate: it is empty");
   });
 
-  test("accepts several revocation lists in one file", () => {
-    const other = new Authority(directory, "other");
-    const lists = write("lists.pem", text(authority.revocationList()) + text(other.revocationList()));
-    expect(read({ ca: authority.cert, crl: lists }).options.crl).toHaveLength(2);
+  test("reports the first nextUpdate of several revocation lists in one file", () => {
+    const first = new Authority(directory, "other").revocationList("PEM", ["20200101000000Z", "20500102030405Z"]);
+    const lists = write("lists.pem", text(authority.revocationList("PEM", ["20200101000000Z", "20600101000000Z"])) + text(first));
+    expect(read({ ca: authority.cert, crl: lists }).revocations?.nextUpdate).toBe(Date.parse("2050-01-02T03:04:05Z"));
   });
 
   test("refuses a key with a passphrase, with advice", () => {

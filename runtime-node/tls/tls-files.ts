@@ -8,7 +8,9 @@ import { type SecureContextOptions, createSecureContext } from "node:tls";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { Certificates } from "./certificate-checks.ts";
-import { type PemBlock, derAsPem, isDer, pemBlocks } from "./pem.ts";
+import { type PemBlock, derAsPem, isDer, pemAsDer, pemBlocks } from "./pem.ts";
+import { RevocationCheck } from "./revocation-check.ts";
+import { type RevocationList, parseRevocationList } from "./revocation-list.ts";
 
 /** A file, and the name of its flag without dashes. */
 export interface TlsFile {
@@ -28,6 +30,8 @@ export interface TlsFiles {
 
 export interface TlsMaterial extends Certificates {
   readonly options: SecureContextOptions;
+  /** Set if there is a file of revocation lists. */
+  readonly revocations: RevocationCheck | undefined;
   /** Problems that are not errors, such as an expired certificate. */
   readonly warnings: readonly string[];
   /** For the certificate file and the file of authorities, the certificate that expires first. */
@@ -48,6 +52,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
   let chain: readonly X509Certificate[] = [];
   let authorities: readonly X509Certificate[] = [];
   let leaf: X509Certificate | undefined;
+  let revocations: RevocationCheck | undefined;
   const found = files.cert === undefined ? [] : certificatesOf(files.cert);
   const key = files.key === undefined ? undefined : privateKey(files.key);
   if (files.cert !== undefined) {
@@ -66,9 +71,11 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
     // As in Go: an intermediate authority is trusted without the one that issued its certificate. Servers of Node ignore the option.
     options.allowPartialTrustChain = true;
     warnings.push(...authorities.flatMap((one) => ageOf(one, files.ca!, nowMs)));
-    expiries.push(firstToExpire(authorities, files.ca));
+    revocations = files.crl && new RevocationCheck(revocationLists(files.crl), authorities);
+    const nextUpdate = revocations?.nextUpdate ?? Infinity;
+    const list = Number.isFinite(nextUpdate) ? { revocationList: { setting: files.crl!.flag, nextUpdate } } : {};
+    expiries.push({ ...firstToExpire(authorities, files.ca), ...list });
   }
-  if (files.crl !== undefined) options.crl = revocationLists(files.crl);
   try {
     createSecureContext(options);
   } catch (error) {
@@ -80,6 +87,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
     options,
     chain,
     authorities,
+    revocations,
     warnings,
     expiries,
     ...(leaf === undefined ? {} : { certificate: { subject: lineOf(leaf.subject), validTo: leaf.validTo } }),
@@ -90,7 +98,7 @@ export function readTlsFiles(files: TlsFiles, base: SecureContextOptions, nowMs:
 export function withCertificateOf(own: TlsMaterial, rest: TlsMaterial): TlsMaterial {
   const { cert, key } = own.options;
   const expiries = [...own.expiries.slice(0, 1), ...rest.expiries.slice(1)];
-  return { ...own, options: { ...rest.options, cert, key }, authorities: rest.authorities, expiries };
+  return { ...own, options: { ...rest.options, cert, key }, authorities: rest.authorities, revocations: rest.revocations, expiries };
 }
 
 const quoted = (text: string): string => JSON.stringify(text);
@@ -165,16 +173,16 @@ function insteadOf(blocks: readonly PemBlock[], content: Buffer): string {
 }
 
 /** Reads lists in PEM, or in DER, which `openssl ca -gencrl -outform DER` and many public authorities produce. */
-function revocationLists(file: TlsFile): string[] {
+function revocationLists(file: TlsFile): RevocationList[] {
   const content = read(file);
   const lists = pemBlocks(content).flatMap(({ label, text }) => (label === "X509 CRL" ? text : []));
   if (lists.length === 0) lists.push(derAsPem("X509 CRL", content));
   try {
     createSecureContext({ crl: lists });
+    return lists.map((text) => parseRevocationList(pemAsDer(text)));
   } catch {
     throw refusal(file, "which contains no revocation list in PEM or DER");
   }
-  return lists;
 }
 
 /** An intermediate certificate or an authority that expires breaks connections just as the member's own one does. */

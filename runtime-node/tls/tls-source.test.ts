@@ -1,6 +1,8 @@
 /** Which renewed certificates a running member accepts. */
+import { X509Certificate } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { Authority, type CertificateOptions, hasOpenssl, text } from "../../test/helpers/authority.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
@@ -138,8 +140,21 @@ describe.skipIf(!hasOpenssl())("a renewed certificate", () => {
   test("that is refused delays no revocation", async () => {
     const { authority, tls, state } = await setUp("peer", (issuer) => ({ "peer-crl-file": issuer.revocationList() }));
     authority.issue("member", only("serverAuth"));
-    authority.revoke(authority.issue("stolen"));
-    const list = text(authority.revocationList());
-    expect([state(), tls.current().crl]).toEqual([refusal("clientAuth"), [list]]);
+    const stolen = authority.issue("stolen");
+    authority.revoke(stolen);
+    authority.revocationList();
+    expect(state()).toEqual(refusal("clientAuth"));
+    const socket = { getPeerCertificate: () => ({ raw: new X509Certificate(text(stolen.cert)).raw }) };
+    expect(tls.refuse(socket as unknown as TLSSocket)).toBe("CERT_REVOKED");
   });
+});
+
+test.skipIf(!hasOpenssl())("a revocation list that becomes out of date is logged once", async () => {
+  const { tls, logged, clock } = await setUp("client", (issuer) => ({ "client-crl-file": issuer.revocationList() }));
+  tls.refresh();
+  expect(logged).toEqual([]);
+  clock.aheadMs = 3 * DAY_MS;
+  tls.refresh();
+  tls.refresh();
+  expect(logged).toEqual([expect.stringMatching(/^warn a revocation list in --client-crl-file .* is out of date since 20/)]);
 });

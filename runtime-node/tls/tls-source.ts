@@ -4,8 +4,9 @@
  * allow, the previous ones stay in use. That is logged once, and reported with the expiries.
  */
 import { statSync } from "node:fs";
-import type { SecureContextOptions } from "node:tls";
+import type { SecureContextOptions, TLSSocket } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
+import { chainOf } from "../../adapters/node-tls/certificate-guard.ts";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import { type CertificateUse, DATES, certificateProblems, lostNames } from "./certificate-checks.ts";
 import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles, withCertificateOf } from "./tls-files.ts";
@@ -38,6 +39,8 @@ export class TlsSource {
   #pending: TlsMaterial | undefined;
   /** Set while the files are not in use. */
   #refused: { readonly reason: string; readonly atMs: number } | undefined;
+  /** The `nextUpdate` of the last revocation list that was logged as out of date. */
+  #loggedNextUpdate: number | undefined;
 
   /** @throws ConfigError for an unusable file */
   constructor(options: TlsSourceOptions) {
@@ -46,6 +49,7 @@ export class TlsSource {
     this.#material = readTlsFiles(options.files, options.base, options.nowMs());
     options.sources?.push(this);
     this.#logWarnings();
+    this.#logOutdatedList();
   }
 
   /** Options for the next connection. The same object as long as the files are unchanged. */
@@ -61,8 +65,18 @@ export class TlsSource {
     return this.#material.expiries.map((one, at) => (at === 0 && refused !== undefined ? { ...one, refused } : one));
   }
 
-  /** Reloads the files if one of them has changed. */
+  /** Checks the other side against the revocation lists. Call it before `getPeerX509Certificate`. @returns the reason to refuse it, or null */
+  refuseRevoked(socket: TLSSocket): string | null {
+    return this.#material.revocations?.refuse(chainOf(socket)) ?? null;
+  }
+
+  /** Reloads the files if one of them has changed, and logs a revocation list that has become out of date. */
   refresh(): void {
+    this.#reload();
+    this.#logOutdatedList();
+  }
+
+  #reload(): void {
     if (this.#pending === undefined && this.#fingerprint() === this.#seen) return;
     const { sources = [this], nowMs } = this.#options;
     const changed = sources.filter((one) => one.#read());
@@ -144,6 +158,16 @@ export class TlsSource {
     if (use?.isForMembers !== true) return;
     for (const [check, problem] of this.#problemsOf(this.#material))
       if (check !== DATES) log("warn", `other members may refuse the certificate for ${name}: ${problem}`);
+  }
+
+  #logOutdatedList(): void {
+    const { files, log, nowMs } = this.#options;
+    const nextUpdate = this.#material.revocations?.nextUpdate;
+    if (nextUpdate === undefined || nextUpdate === this.#loggedNextUpdate || nextUpdate >= nowMs()) return;
+    this.#loggedNextUpdate = nextUpdate;
+    const what = `a revocation list in --${files.crl!.flag} ${JSON.stringify(files.crl!.path)}`;
+    const effect = "Its certificates are still refused, but later revocations are unknown here. Replace the file";
+    log("warn", `${what} is out of date since ${new Date(nextUpdate).toISOString()}. ${effect}`);
   }
 
   /** Identifies the state of the files. It also changes if a symbolic link is switched to another file, as Kubernetes does with secrets. */

@@ -83,16 +83,18 @@ export class Authority {
     return { cert: this.#path(`${file}.pem`), key: this.#path(`${file}.key`) };
   }
 
-  revoke({ cert }: Issued): void {
+  revoke({ cert }: Pick<Issued, "cert">): void {
     this.#run(["ca", "-config", `${this.#name}.cnf`, "-revoke", cert]);
   }
 
   /**
    * Writes a revocation list with all certificates revoked so far.
+   * @param dates its `lastUpdate` and `nextUpdate` in openssl's format. Default: now, and two days later
    * @returns its path
    */
-  revocationList(form: "PEM" | "DER" = "PEM"): string {
-    this.#run(["ca", "-config", `${this.#name}.cnf`, "-gencrl", "-out", `${this.#name}.crl`]);
+  revocationList(form: "PEM" | "DER" = "PEM", dates?: readonly [string, string]): string {
+    const times = dates === undefined ? [] : ["-crl_lastupdate", dates[0], "-crl_nextupdate", dates[1]];
+    this.#run(["ca", "-config", `${this.#name}.cnf`, "-gencrl", ...times, "-out", `${this.#name}.crl`]);
     if (form === "DER") this.#run(["crl", "-in", `${this.#name}.crl`, "-outform", "DER", "-out", `${this.#name}.crl`]);
     return this.#path(`${this.#name}.crl`);
   }

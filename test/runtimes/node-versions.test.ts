@@ -9,7 +9,7 @@ import { onlyInMatrix } from "../helpers/matrix.ts";
 
 const ROOT = join(import.meta.dirname, "..", "..");
 const VERSIONS = join(import.meta.dirname, "node-versions");
-/** The certificate guard's tests cover `trustPartialChains` and `deferVerification`. */
+/** The certificate guard's tests cover `trustPartialChains`, `beforeVerification` and `deferVerification`. */
 const TESTS = ["adapters/node-internals", "adapters/node-tls/certificate-guard", "adapters/node-http/connection-upgrade"];
 const hasBinaries = process.platform === "linux" && process.arch === "x64";
 

@@ -64,3 +64,22 @@ test.skipIf(!hasOpenssl())("doctor fails while a member refuses its renewed cert
     await cluster.stop();
   }
 });
+
+test.skipIf(!hasOpenssl())("the log and doctor report a revocation list that is out of date, until it is replaced", async () => {
+  const authority = new Authority(tempDir("tls"));
+  const { cert, key } = authority.issue("member");
+  const list = authority.revocationList("PEM", ["20200101000000Z", "20200201000000Z"]);
+  const flags = ["--peer-cert-file", cert, "--peer-key-file", key, "--peer-trusted-ca-file", authority.cert, "--peer-crl-file", list];
+  const cluster = await Cluster.start({ size: 1, scheme: "https", flags });
+  try {
+    const member = cluster.member("m1");
+    const doctor = async (): Promise<string> =>
+      (await runCommand(process.execPath, [QUORATE_SCRIPT, "doctor", "--endpoints", member.url])).stdout;
+    expect(member.process.output()).toContain("is out of date since 2020-02-01T00:00:00.000Z");
+    expect(await doctor()).toMatch(/^warning revocation list in --peer-crl-file of member m1: out of date since 2020-02-01T/m);
+    authority.revocationList();
+    expect(await doctor()).not.toContain("revocation list");
+  } finally {
+    await cluster.stop();
+  }
+});

@@ -2,10 +2,10 @@
  * TLS for clients with real processes: which clients a server accepts, which certificate it uses, and how it handles invalid connections.
  */
 import { X509Certificate } from "node:crypto";
-import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { Agent, request } from "node:https";
 import { connect as connectPlain } from "node:net";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { type ConnectionOptions, type TLSSocket, connect } from "node:tls";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Authority, type Issued, hasOpenssl, text } from "../helpers/authority.ts";
@@ -158,7 +158,9 @@ describe.skipIf(!hasOpenssl())("TLS for clients", () => {
   });
 
   test("refuses revoked certificates from the next connection on", async () => {
-    const [good, bad] = [authority.issue("good"), authority.issue("bad")];
+    const middle = new Authority(dirname(authority.cert), "middle", authority);
+    const [good, bad] = [middle.issue("good"), authority.issue("bad")];
+    appendFileSync(good.cert, text(middle.cert));
     const list = authority.revocationList();
     const { port, process } = await start(...withCertificate(), ...withAuthority(), "--client-crl-file", list);
     expect(await ask(port, keysOf(bad))).toEqual(VERSION);

@@ -1,6 +1,6 @@
 /** TLS between members with real processes: which certificates they accept, and how they handle renewed ones. */
-import { copyFileSync, existsSync } from "node:fs";
-import { join } from "node:path";
+import { appendFileSync, copyFileSync, existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { connect } from "node:tls";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Authority, type Issued, hasOpenssl, text } from "../helpers/authority.ts";
@@ -107,19 +107,21 @@ describe.skipIf(!hasOpenssl())("members over TLS", () => {
   });
 
   test("refuse revoked certificates, and those without an allowed alternative name", async () => {
+    const middle = new Authority(dirname(authority.cert), "middle", authority);
     const [member, lost, named] = [
-      authority.issue("member"),
+      middle.issue("member"),
       authority.issue("lost"),
       authority.issue("named", { alternativeNames: "IP:127.0.0.1,DNS:x.test" }),
     ];
+    appendFileSync(member.cert, text(middle.cert));
     const list = authority.revocationList();
     const running = await start(...flagsOf(member), "--peer-crl-file", list, "--peer-cert-allowed-hostname", "localhost");
     const [leader, other] = await leaderAndOther(running);
     await running.restart(other.name, flagsOf(lost));
     authority.revoke(lost);
-    authority.revocationList();
+    authority.revocationList("PEM", ["20200101000000Z", "20200201000000Z"]); // out of date, which must lock out nobody else
     await running.restart(other.name, flagsOf(lost), false);
-    await untilTrue(() => leader.process.output().includes("certificate revoked"), { what: leader.process.output });
+    await untilTrue(() => leader.process.output().includes("CERT_REVOKED"), { what: leader.process.output });
     await running.restart(other.name, flagsOf(named), false);
     await untilTrue(() => leader.process.output().includes("--peer-cert-allowed-hostname"), { what: leader.process.output });
     await running.restart(other.name);
