@@ -126,13 +126,20 @@ const called = () => grpc.counts().filter(({ started }) => started > 0);
 const KV_RANGE = "/etcdserverpb.KV/Range";
 const KV_PUT = "/etcdserverpb.KV/Put";
 
-test("a learner refuses everything except serializable ranges and status requests, with the same code", async () => {
+test.each([
+  [{ "client-api-version": "3.7", "user-agent": "grpc-go/1.80.0" }, 9],
+  [{ "client-api-version": "3.6", "user-agent": "grpc-go/1.71.1" }, 9],
+  [{ "client-api-version": "3.5", "user-agent": "grpc-go/1.59.0" }, 14],
+  [{ "client-api-version": "3.4", "user-agent": "grpc-go/1.26.0" }, 14],
+  [{ "user-agent": "grpc-node-js/1.14.7" }, 14],
+  [{}, 9],
+])("a learner answers status requests, and refuses others with the code for which %j tries another endpoint", async (headers, code) => {
   member.isLearner = true;
   const client = open();
-  const refused = [KV_RANGE, KV_PUT, "/v3lockpb.Lock/Lock", "/etcdserverpb.Maintenance/Snapshot", "/etcdserverpb.Watch/Watch"];
-  for (const path of [...refused, "/etcdserverpb.Lease/LeaseKeepAlive"]) {
-    const { status, text } = await client.unary(path, EMPTY);
-    expect([path, status, text]).toEqual([path, 14, "etcdserver: rpc not supported for learner"]);
+  const streams = ["/etcdserverpb.Maintenance/Snapshot", "/etcdserverpb.Watch/Watch", "/etcdserverpb.Lease/LeaseKeepAlive"];
+  for (const path of [KV_RANGE, KV_PUT, "/v3lockpb.Lock/Lock", ...streams]) {
+    const { status, text } = await client.unary(path, EMPTY, headers);
+    expect([path, status, text]).toEqual([path, streams.includes(path) ? 14 : code, "etcdserver: rpc not supported for learner"]);
   }
   expect((await client.unary("/etcdserverpb.Maintenance/Status", EMPTY)).status).toBe(0);
 });
