@@ -1,7 +1,7 @@
 import { writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { generateKeyPair } from "jose";
+import { decodeProtectedHeader, generateKeyPair } from "jose";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { TokenIssuer } from "../../test/helpers/token-issuer.ts";
@@ -142,6 +142,7 @@ describe("the keys of an issuer", () => {
     expect(await Promise.all([1, 2, 3].map(() => tokens.verify(made)))).not.toContain(null);
     for (let at = 0; at < 5; at++) expect(await tokens.verify(await issuer.token(SHOP, { kid: `strange-${at}` }))).toBeNull();
     expect(issuer.asked).toBe(2);
+    expect(refused.at(-1)).toBe('the token is signed with the key "strange-4" (ES256), which the issuer does not publish');
     expect(await tokens.verify(old)).toBeNull();
   });
 
@@ -172,6 +173,19 @@ describe("the keys of an issuer", () => {
     issuer.answer = { status, body };
     await expect(open().verify(await issuer.token(SHOP))).rejects.toMatchObject({ code: "unavailable" });
     expect(away).toEqual([expect.stringContaining(reported)]);
+  });
+
+  test("in a file are named when a token has a newer one, which is accepted once the file has it", async () => {
+    const keys = join(tempDir("issuer"), "keys.json");
+    writeFileSync(keys, issuer.keys);
+    const tokens = open({ keys });
+    await issuer.rotate();
+    const token = await issuer.token(SHOP);
+    expect(await tokens.verify(token)).toBeNull();
+    expect(refused).toEqual([expect.stringContaining(`the key "${decodeProtectedHeader(token).kid}" (ES256), which is not in ${keys}.`)]);
+    writeFileSync(keys, issuer.keys);
+    passedMs = 10_000;
+    expect(await tokens.verify(token)).not.toBeNull();
   });
 
   test("can be in a file", async () => {

@@ -2,7 +2,7 @@
  * Verifies the tokens that platforms issue to jobs and functions (OpenID Connect JWTs), and finds the rule that maps their identity to
  * permissions.
  */
-import { decodeJwt, errors, jwtVerify } from "jose";
+import { decodeJwt, decodeProtectedHeader, errors, jwtVerify } from "jose";
 import type { PlatformIdentities, PlatformIdentity } from "../../core/api/auth/platform-identities.ts";
 import { Scope } from "../../core/tokens/scope.ts";
 import { type ReadText, keySource } from "./key-source.ts";
@@ -48,6 +48,8 @@ const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256
 const CLOCK_SKEW_SECONDS = 30;
 /** Tokens of platforms have up to 2,000 characters. */
 const CHARS_MAX = 8_192;
+/** Anybody can choose the key ID that is logged. */
+const KEY_ID_CHARS_MAX = 100;
 
 interface Known extends TrustedIssuer {
   readonly published: PublishedKeys;
@@ -115,8 +117,18 @@ export class PlatformTokens implements PlatformIdentities {
       const { user, allow } = rule;
       return { user, allow, scope: scopes.get(rule), subject, expiresAtMs: (payload.exp! + CLOCK_SKEW_SECONDS) * 1000 };
     } catch (error) {
+      if (error instanceof errors.JWKSNoMatchingKey) return refuse(unknownKey(token, known));
       if (error instanceof errors.JOSEError) return refuse(error.message);
       throw error;
     }
   }
+}
+
+/** Explains the refusal of a token whose key is not among the issuer's. */
+function unknownKey(token: string, { keys }: TrustedIssuer): string {
+  const { kid, alg } = decodeProtectedHeader(token);
+  const key = typeof kid === "string" ? `the key ${JSON.stringify(kid.slice(0, KEY_ID_CHARS_MAX))}` : "a key without an ID";
+  const signed = `the token is signed with ${key} (${alg})`;
+  if (keys === undefined) return `${signed}, which the issuer does not publish`;
+  return `${signed}, which is not in ${keys}. If the issuer has rotated its keys, update that copy, or remove "keys" to fetch them from the issuer`;
 }
