@@ -69,6 +69,15 @@ export class HostGuard {
     return `${name} resolves to the ${kind} address ${bare}, which is not allowed by ${this.setting}`;
   }
 
+  /**
+   * Whether a proxy may connect to an allowed URL. It resolves the name itself, so `addressRefusal` cannot apply. TLS ensures that only the
+   * owner of the name gets the request, and `*` does not count, because any user could then probe the ports of the proxy's machine.
+   */
+  allowsProxy(url: URL): boolean {
+    const host = hostOf(url);
+    return url.protocol === "https:" && isIP(host) === 0 && !isLocalhost(host) && this.#listsName(host);
+  }
+
   #listsName(name: string): boolean {
     return this.#names.has(name) || this.#suffixes.some((suffix) => name.endsWith(suffix));
   }

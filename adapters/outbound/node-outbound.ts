@@ -7,6 +7,7 @@ import type { Destination, Outbound, OutboundRequest, OutboundResult } from "../
 import { EXCERPT_MS_MAX, ResponseBuffer } from "../../core/recipes/push/response-buffer.ts";
 import { isSuccess } from "../../core/recipes/push/response.ts";
 import { watchConnection } from "./connection-watch.ts";
+import { DIRECT, environmentProxy, tunnelProblem } from "./environment-proxy.ts";
 import { type Resolve, guardedLookup, reasonOf } from "./guarded-lookup.ts";
 import type { HostGuard } from "./host-guard.ts";
 
@@ -17,8 +18,10 @@ const ABORTED: OutboundResult = { status: null, error: "the delivery was abandon
 export class NodeOutbound implements Outbound {
   readonly #guard: HostGuard;
   readonly #lookup: LookupFunction;
-  readonly #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
-  readonly #https = new HttpsAgent({ keepAlive: true, timeout: IDLE_MS });
+  readonly #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS, proxyEnv: DIRECT });
+  readonly #https = new HttpsAgent({ keepAlive: true, timeout: IDLE_MS, proxyEnv: DIRECT });
+  /** Connects directly if there is no proxy for a host. */
+  readonly #proxied = new HttpsAgent({ keepAlive: true, timeout: IDLE_MS, proxyEnv: environmentProxy() });
 
   /** @param resolve default: the system's resolver */
   constructor(guard: HostGuard, resolve?: Resolve) {
@@ -96,6 +99,8 @@ export class NodeOutbound implements Outbound {
               return start(false);
             }
             if (sent !== outgoing) return;
+            const noTunnel = tunnelProblem(failure);
+            if (noTunnel !== undefined) return firstError ? fail(noTunnel) : cut({ status: null, error: noTunnel, isUnsent: true });
             // A bare code such as ETIMEDOUT would say that no connection was made.
             const wasConnected = failure.syscall === "read" || failure.syscall === "write";
             fail(wasConnected && !isClosed ? `${failure.syscall} ${reasonOf(failure)}` : reasonOf(failure));
@@ -110,7 +115,8 @@ export class NodeOutbound implements Outbound {
   }
 
   #open({ url, headers, body }: OutboundRequest): ClientRequest {
-    const [request, agent] = url.protocol === "https:" ? [httpsRequest, this.#https] : [httpRequest, this.#http];
+    const secureAgent = this.#guard.allowsProxy(url) ? this.#proxied : this.#https;
+    const [request, agent] = url.protocol === "https:" ? [httpsRequest, secureAgent] : [httpRequest, this.#http];
     const all = { "user-agent": "quorate-push", ...headers, "content-length": String(body.length) };
     return request(url, { method: "POST", agent, lookup: this.#lookup, headers: all });
   }
@@ -119,5 +125,6 @@ export class NodeOutbound implements Outbound {
   close(): void {
     this.#http.destroy();
     this.#https.destroy();
+    this.#proxied.destroy();
   }
 }

@@ -1,8 +1,9 @@
 /** Sends health checks to services on Node, Deno and Bun. The responses are not shown to anyone. */
-import { request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
+import { Agent as HttpAgent, request as httpRequest } from "node:http";
+import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import { type LookupFunction, connect } from "node:net";
 import type { ProbeResult, Prober } from "../../core/recipes/registry/service-check.ts";
+import { DIRECT } from "./environment-proxy.ts";
 import { RefusedAddress, type Resolve, guardedLookup, reasonOf } from "./guarded-lookup.ts";
 import { type HostGuard, hostOf } from "./host-guard.ts";
 
@@ -18,13 +19,13 @@ export function nodeProber(guard: HostGuard, resolve?: Resolve): Prober {
 
 /**
  * Redirects are not followed, because they could lead to a host that is not allowed. Each check has a connection of its own, so it also shows
- * whether the service accepts one.
+ * whether the service accepts one. A proxy would hide that, and the address that a name resolves to.
  */
 function probeHttp(url: URL, timeoutMs: number, lookup: LookupFunction): Promise<ProbeResult> {
   return new Promise((resolve) => {
-    const request = url.protocol === "https:" ? httpsRequest : httpRequest;
+    const [request, Agent] = url.protocol === "https:" ? [httpsRequest, HttpsAgent] : [httpRequest, HttpAgent];
     const headers = { "user-agent": "quorate-check", accept: "*/*" };
-    const outgoing = request(url, { agent: false, lookup, headers }, ({ statusCode = 0 }) => {
+    const outgoing = request(url, { agent: new Agent({ proxyEnv: DIRECT }), lookup, headers }, ({ statusCode = 0 }) => {
       end(statusCode >= 200 && statusCode < 300 ? null : `HTTP ${statusCode}`);
     });
     const end = (fault: ProbeResult): void => {

@@ -5,6 +5,7 @@
  * Members that share one configuration, such as the pods of a StatefulSet, also need a founder. That is the first of them, but only if all
  * others report that they are empty: one that does not respond may have the data of an existing cluster.
  */
+import { DIRECT } from "../../adapters/outbound/environment-proxy.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import type { Beginning } from "../../core/replica/log-beginning.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
@@ -95,7 +96,8 @@ export function connect({ settings, rootPassword }: Pick<JoinOptions, "settings"
   if (client.login !== undefined && client.login.password === undefined)
     throw new ConfigError("--join needs the password of QUORATE_USER in QUORATE_PASSWORD");
   const usesRoot = rootPassword !== undefined && client.login === undefined && client.token === undefined;
-  return Cluster.open(usesRoot ? { ...client, login: { name: "root", password: rootPassword } } : client);
+  // Members reach each other directly, even if they need a proxy for backups or jobs.
+  return Cluster.open(usesRoot ? { ...client, login: { name: "root", password: rootPassword } } : client, DIRECT);
 }
 
 /** Fetches the configuration from the first peer that knows of this member. */

@@ -5,9 +5,10 @@
  * download is never mistaken for a complete one.
  * Source: the gateway of etcd, https://etcd.io/docs/v3.4/dev-guide/api_grpc_gateway/
  */
-import { type IncomingMessage, request as requestHttp } from "node:http";
-import { request as requestHttps } from "node:https";
+import { Agent as HttpAgent, type IncomingMessage, request as requestHttp } from "node:http";
+import { Agent as HttpsAgent, request as requestHttps } from "node:https";
 import type { SecureContextOptions } from "node:tls";
+import { environmentProxy } from "../../adapters/outbound/environment-proxy.ts";
 import type { Token } from "../../client/transport/http-store.ts";
 import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
@@ -80,9 +81,10 @@ async function tokenFor(access: Access): Promise<string | undefined> {
 function post({ endpoint, tls, signal, format = "quorate" }: Access, path: string, body: string, token?: string): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const url = new URL(endpoint.replace(/\/+$/, "") + path);
+    const secure = url.protocol === "https:";
     const options = {
       method: "POST",
-      agent: false as const,
+      agent: new (secure ? HttpsAgent : HttpAgent)({ proxyEnv: environmentProxy() }),
       timeout: IDLE_TIMEOUT_MS,
       headers: {
         "content-type": "application/json",
@@ -92,7 +94,6 @@ function post({ endpoint, tls, signal, format = "quorate" }: Access, path: strin
       },
       ...(signal === undefined ? {} : { signal }),
     };
-    const secure = url.protocol === "https:";
     const sent = secure ? requestHttps(url, { ...options, ...tls }, resolve) : requestHttp(url, options, resolve);
     sent.on("timeout", () => sent.destroy(new Error(`no data received for ${IDLE_TIMEOUT_MS / 1000} s`)));
     sent.on("error", (error) => reject(connectionProblem(error, secure && tls?.cert !== undefined)));

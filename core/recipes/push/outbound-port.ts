@@ -45,7 +45,7 @@ export type OutboundResult =
       /** Such as `ECONNREFUSED`. Users see it, so it contains no headers and no part of a body. */
       readonly error: string;
       readonly isTimeout?: boolean;
-      /** Set if no connection was attempted. */
+      /** Set if no connection was attempted, or a proxy has refused it. */
       readonly isUnsent?: boolean;
     };
 

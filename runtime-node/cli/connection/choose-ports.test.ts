@@ -3,10 +3,11 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../../test/helpers/free-port.ts";
+import { serveForTest } from "../../../test/helpers/http-server.ts";
 import { startQuorateWorker, workerd } from "../../../test/helpers/start-quorate-worker.ts";
 import { startQuorate } from "../../../test/helpers/start-quorate.ts";
 import { untilTrue } from "../../../test/helpers/until-ready.ts";
-import { choosePorts } from "./choose-ports.ts";
+import { PORTS, choosePorts } from "./choose-ports.ts";
 import { readClientSettings } from "./client-settings.ts";
 import { nodeFetch } from "./node-fetch.ts";
 
@@ -61,4 +62,15 @@ test("a website on the machine of a stopped member is not used, and gets no pass
   expect(await choose(URL_WITHOUT_PORT, await freePort(), website.port)).toBe(URL_WITHOUT_PORT);
   expect(new Set(website.requests)).toEqual(new Set([undefined]));
   expect(printed.mock.calls).toEqual([[expect.stringContaining("is not that of a store")]]);
+});
+
+test("behind a proxy, the ports are tried through it", async () => {
+  const proxy = await serveForTest(({ url }, response) =>
+    url === "http://store.test/version" ? response.end('{"etcdserver":"3.7.0"}') : response.writeHead(502).end(),
+  );
+  const variables = { http_proxy: proxy.url };
+  const net = nodeFetch({}, variables);
+  onTestFinished(() => net.close());
+  const settings = readClientSettings({ endpoints: "http://store.test,http://other.test", commandTimeout: "60s", dialTimeout: "30s" }, {});
+  expect((await choosePorts(settings, net.fetch, PORTS, variables)).endpoints).toEqual(["http://store.test:80", "http://other.test"]);
 });

@@ -3,6 +3,7 @@
  * rely on 2379. So 2379 is used if it accepts a connection, and the port of the scheme only if a store answers there.
  */
 import { connect } from "node:net";
+import { DIRECT, type ProxyVariables } from "../../../adapters/outbound/environment-proxy.ts";
 import type { Fetch } from "../../../client/transport/http-store.ts";
 import { printError } from "../../visible-text.ts";
 import { type ClientSettings, DEFAULT_PORT } from "./client-settings.ts";
@@ -14,19 +15,30 @@ export interface Ports {
   readonly https: number;
 }
 
-const PORTS: Ports = { member: DEFAULT_PORT, http: 80, https: 443 };
+export const PORTS: Ports = { member: DEFAULT_PORT, http: 80, https: 443 };
 const WITHOUT_PORT = /^(https?):\/\/(\[[^\]]+\]|[^/:]+)\/*$/i;
 
 /** Returns the settings with the scheme's port in each endpoint that needs it. Sends no credentials. */
-export async function choosePorts(settings: ClientSettings, fetch: Fetch, ports: Ports = PORTS): Promise<ClientSettings> {
+export async function choosePorts(
+  settings: ClientSettings,
+  fetch: Fetch,
+  ports: Ports = PORTS,
+  proxy: ProxyVariables = DIRECT,
+): Promise<ClientSettings> {
   const choose = async (endpoint: string): Promise<string> => {
     const [, scheme, host] = WITHOUT_PORT.exec(endpoint) ?? [];
     if (scheme === undefined || host === undefined) return endpoint;
+    const protocol = scheme.toLowerCase() === "https" ? "https" : "http";
+    const urlAt = (port: number): string => `${protocol}://${host}:${port}`;
+    const url = urlAt(ports[protocol]);
+    // Behind a proxy, only a request shows whether a port is open.
+    if (proxy[`${protocol}_proxy`]) {
+      if ((await whyNoStore(fetch, urlAt(ports.member), settings.dialTimeoutMs)) === undefined) return endpoint;
+      return (await whyNoStore(fetch, url, settings.commandTimeoutMs)) === undefined ? url : endpoint;
+    }
     const failure = await connectError(host, ports.member, settings.dialTimeoutMs);
     if (failure === undefined) return endpoint;
-    const port = scheme.toLowerCase() === "https" ? ports.https : ports.http;
-    if ((await connectError(host, port, settings.dialTimeoutMs)) !== undefined) return endpoint;
-    const url = `${scheme.toLowerCase()}://${host}:${port}`;
+    if ((await connectError(host, ports[protocol], settings.dialTimeoutMs)) !== undefined) return endpoint;
     // While a member restarts, a website on its machine must not get the command and its password.
     const objection = await whyNoStore(fetch, url, settings.commandTimeoutMs);
     if (objection !== undefined) printError(`Note: port ${ports.member} of ${host} is not reachable, and ${url} is not used: ${objection}`);

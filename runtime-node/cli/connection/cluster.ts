@@ -4,6 +4,7 @@
  *
  * Messages are those of the gateway: bytes are base64, 64-bit numbers are strings, and zero or empty fields are omitted.
  */
+import { type ProxyVariables, environmentProxy } from "../../../adapters/outbound/environment-proxy.ts";
 import type { AgentOptions } from "node:https";
 import { Client, type OpenOptions, openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
@@ -17,7 +18,7 @@ import { v1Wire } from "../../../client/wire/v1.ts";
 import type { Call, HttpWire } from "../../../client/wire/wire.ts";
 import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
 import { printError } from "../../visible-text.ts";
-import { choosePorts } from "./choose-ports.ts";
+import { PORTS, choosePorts } from "./choose-ports.ts";
 import { notingCreatedNamespace } from "./created-namespaces.ts";
 import { fetchFromHealthy } from "./healthy-members.ts";
 import { type ClientSettings, isSecure, urlOf, withPassword } from "./client-settings.ts";
@@ -49,11 +50,11 @@ export class Cluster {
   #alone: Promise<string | undefined> | undefined;
 
   /** @throws ConfigError for unusable TLS files, CommandError without a password */
-  static async open(settings: ClientSettings): Promise<Cluster> {
+  static async open(settings: ClientSettings, proxy: ProxyVariables = environmentProxy()): Promise<Cluster> {
     const complete = await withPassword(settings);
     const tls = await tlsOf(settings);
-    const net = notingCreatedNamespace(nodeFetch(tls));
-    return new Cluster(await choosePorts(complete, net.fetch), tls.cert === undefined ? net : ignoringCertificate(net));
+    const net = notingCreatedNamespace(nodeFetch(tls, proxy));
+    return new Cluster(await choosePorts(complete, net.fetch, PORTS, proxy), tls.cert === undefined ? net : ignoringCertificate(net));
   }
 
   private constructor(settings: ClientSettings, net: NodeFetch) {

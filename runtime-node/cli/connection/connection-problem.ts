@@ -2,6 +2,7 @@
  * Explains failed connections in terms of the command's flags, because Node's own messages name OpenSSL functions and flags of Node.
  * Messages that are clear enough stay unchanged.
  */
+import { tunnelProblem } from "../../../adapters/outbound/environment-proxy.ts";
 
 /** Problems that occur before the request is sent. */
 const UNSENT: readonly (readonly [RegExp, string])[] = [
@@ -29,7 +30,7 @@ const HUNG_UP = /socket hang up|disconnected before secure TLS/;
 export function connectionProblem(error: Error, withCertificate: boolean): Error {
   const description = `${(error as NodeJS.ErrnoException).code} ${error.message}`;
   const wordsOf = (problems: typeof UNSENT): string | undefined => problems.find(([pattern]) => pattern.test(description))?.[1];
-  const unsent = wordsOf(UNSENT);
+  const unsent = tunnelProblem(error) ?? wordsOf(UNSENT);
   // This code tells the client that nothing was sent.
   if (unsent !== undefined) return Object.assign(new Error(unsent, { cause: error }), { code: "ECONNREFUSED" });
   const refused = wordsOf(REFUSED);

@@ -5,6 +5,7 @@
  */
 import type { Agent as HttpAgent, ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import type { Agent as HttpsAgent, AgentOptions } from "node:https";
+import { DIRECT, type ProxyVariables } from "../../../adapters/outbound/environment-proxy.ts";
 import type { Fetch } from "../../../client/transport/http-store.ts";
 import { connectionProblem } from "./connection-problem.ts";
 import { destinationOf } from "./socket-endpoint.ts";
@@ -26,14 +27,14 @@ interface Reply extends Pick<Response, "ok" | "status" | "body" | "text"> {
 type Send = (url: string, options: RequestOptions, answered: (reply: IncomingMessage) => void) => ClientRequest;
 
 /** @param tls for https: trusted authorities and the client certificate */
-export function nodeFetch(tls: AgentOptions): NodeFetch {
-  const agent: HttpAgent = new Agent({ keepAlive: true });
+export function nodeFetch(tls: AgentOptions, proxyEnv: ProxyVariables = DIRECT): NodeFetch {
+  const agent: HttpAgent = new Agent({ keepAlive: true, proxyEnv });
   const sendPlain: Send = (url, options, answered) => requestHttp(url, { ...options, agent }, answered);
   let secureAgent: HttpsAgent | undefined;
   /** Loads TLS, which commands on plain HTTP do without. */
   const secureSender = async (): Promise<Send> => {
     const { Agent: TlsAgent, request } = await import("node:https");
-    const shared = (secureAgent ??= new TlsAgent({ ...tls, keepAlive: true }));
+    const shared = (secureAgent ??= new TlsAgent({ ...tls, keepAlive: true, proxyEnv }));
     return (url, options, answered) => request(url, { ...options, agent: shared }, answered);
   };
   const fetch = async (requested: string, { method = "GET", headers = {}, body, signal }: RequestInit): Promise<Reply> => {
