@@ -5,6 +5,7 @@
 import type { QuorateApp } from "../core/api/app/mountable.ts";
 import { JOB_TICK_MS } from "../core/api/v1/jobs/create-jobs.ts";
 import { isQuorateError } from "../core/errors.ts";
+import { isJoining } from "../core/replica/joining.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { type Apis, buildApis } from "./apis.ts";
 import { CleanupStack } from "./cleanup-stack.ts";
@@ -50,7 +51,7 @@ export interface RunningServer {
   readonly app: QuorateApp;
   /** Resolves with the error that stopped the member, if one does. */
   readonly failed: Promise<Error>;
-  /** Resolves after the first successful linearizable read: there is a leader, and this member has caught up with it. */
+  /** Resolves when there is a leader and this member has caught up with it. One that was added as a voter also has its vote then. */
   readonly serving: Promise<void>;
   /** Resolves when this member has been removed from the cluster. */
   readonly removed: Promise<void>;
@@ -117,7 +118,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
       dataDirectory: local.directory,
       paths: [...new Set(apis.main.served.table.all().map(({ path }) => path))],
       app: app.hono,
-      serving: (securing?.done ?? untilServing(replica)).then(() => {
+      serving: Promise.all([securing?.done, untilServing(replica)]).then(() => {
         // Only now is it certain that all changes to users have been applied.
         const warning = openWarning(allUrls, tls?.requiresCertificate === true, replica.store.auth);
         if (warning !== undefined) logger.warn(warning);
@@ -157,14 +158,15 @@ function settingsOf(given: Partial<Settings>): Settings {
   return Array.isArray(urls) && urls.length === 0 ? { ...readSettings(others, {}), "listen-client-urls": [] } : readSettings(given, {});
 }
 
-/** Resolves after the first successful read barrier. Never settles if the member stops before. */
+/** Resolves after the first successful read barrier, and the promotion of a new voter. Never settles if the member stops before. */
 async function untilServing(replica: Replica): Promise<void> {
   for (;;) {
     try {
-      return await replica.readBarrier();
+      await replica.readBarrier();
+      if (!isJoining(replica)) return;
     } catch (error) {
       if (isQuorateError(error) && error.reason === "stopped") return new Promise(() => {});
-      await sleepMs(SERVING_POLL_MS); // no leader yet; the log has the reason
     }
+    await sleepMs(SERVING_POLL_MS); // no leader or no vote yet; the log has the reason
   }
 }

@@ -1,12 +1,15 @@
 /** Set-up mistakes around `--join`, with real members in this process and authentication on. */
-import { expect, onTestFinished, test } from "vitest";
+import http from "node:http";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { freePorts } from "../../test/helpers/free-port.ts";
+import { serveForTest } from "../../test/helpers/http-server.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { Cluster } from "../cli/connection/cluster.ts";
 import { readClientSettings } from "../cli/connection/client-settings.ts";
 import type { Settings } from "../config/settings.ts";
 import { type Logger, createLogger } from "../observability/logger.ts";
 import { type RunningServer, startServer } from "../server.ts";
+import { connect } from "./join.ts";
 
 const POLL = { timeout: 20_000 };
 const REFUSAL = { reason: "otherCluster", message: expect.stringContaining("move its data directory") };
@@ -54,8 +57,8 @@ test("a member of a larger cluster is refused if --join names another one, and r
   await open(1, { join: [unused] });
 });
 
-test("a learner that the leader cannot dial says so, and gets its vote only after its setting is corrected", async () => {
-  const { start, warnings, clients, unused } = await prepare();
+test("a learner that the leader cannot dial says so, and is ready with its vote only after its setting is corrected", async () => {
+  const { open, start, warnings, clients, unused } = await prepare();
   await start(0);
   const cluster = await Cluster.open(readClientSettings({ endpoints: clients[0], user: "root:secret", commandTimeout: "60s" }, {}));
   onTestFinished(() => cluster.close());
@@ -64,11 +67,29 @@ test("a learner that the leader cannot dial says so, and gets its vote only afte
     return members.find(({ name }) => name !== "m0")!;
   };
   const join = [clients[0]!];
-  const mistaken = await start(1, { join, "initial-advertise-peer-urls": [unused] });
+  const mistaken = await open(1, { join, "initial-advertise-peer-urls": [unused] });
+  const onServing = vi.fn<() => void>();
+  void mistaken.serving.then(onServing);
+  await expect.poll(async () => (await fetch(`${clients[1]}/health`)).text(), POLL).toContain("NOT PROMOTED YET");
   await expect(cluster.call("cluster/member/promote", { ID: (await second()).id })).rejects.toThrow("in sync with leader");
   await expect.poll(() => warnings.join("\n"), POLL).toMatch(`the leader cannot connect to this member at ${unused}`);
   expect(await second()).toMatchObject({ role: "learner" });
+  expect(onServing).not.toHaveBeenCalled();
   await mistaken.close();
   await start(1, { join });
-  await expect.poll(second, POLL).not.toMatchObject({ role: "learner" });
+  expect((await fetch(`${clients[1]}/readyz`)).status).toBe(200);
+});
+
+test("--join does not use the proxy that the member has for its backups", async () => {
+  let asked = 0;
+  const proxy = await serveForTest((_, response) => (asked++, response.end("{}")));
+  const before = http.globalAgent;
+  http.globalAgent = new http.Agent({ proxyEnv: { HTTP_PROXY: proxy.url } });
+  onTestFinished(() => void (http.globalAgent = before));
+  // The loopback address in a form for which commands would use the proxy.
+  const endpoint = `http://[::ffff:7f00:1]:${(await freePorts(1))[0]}`;
+  const cluster = await connect({ settings: { join: [endpoint] } as Settings, rootPassword: undefined });
+  onTestFinished(() => cluster.close());
+  await expect(cluster.getAt(endpoint, "/version")).rejects.toThrow(/connect/);
+  expect(asked).toBe(0);
 });

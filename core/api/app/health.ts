@@ -6,6 +6,7 @@
 import { ZERO, type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { readOf } from "../../recipes/requests.ts";
+import { isJoining } from "../../replica/joining.ts";
 import type { Member } from "../../replica/member.ts";
 import type { ApiReply, ApiRequest, Route } from "../http/exchange.ts";
 import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
@@ -134,7 +135,8 @@ async function unhealthyBecause(member: Member, excluded: readonly string[], ser
   if (!serializable && member.status().leaderId === "0") return "RAFT NO LEADER";
   try {
     await (serializable ? serializableRead : linearizableRead)(member);
-    return undefined;
+    // In etcd, a new voter serves every call once it is healthy.
+    return !serializable && isJoining(member) ? "NOT PROMOTED YET" : undefined;
   } catch (error) {
     return `RANGE ERROR:${textOf(error)}`;
   }
