@@ -90,11 +90,12 @@ describe("a new process", () => {
   const tls = { cert: readFileSync(cert), key: readFileSync(key) };
 
   /** Runs `before`, and prints the transport of a call, and whether Node has loaded `fetch`. Resolves when the process has exited. */
-  async function run(url: string, env: NodeJS.ProcessEnv, before = ""): Promise<string> {
+  async function run(url: string, env: NodeJS.ProcessEnv, before = "", calls = 1): Promise<string> {
     const script = `${before}
       const { openStore } = await import(${JSON.stringify(import.meta.resolve("../../client/connect.ts"))});
       const { store } = openStore({ url: "${url}", retry: { attempts: 1, attemptMs: 30_000 } });
-      const transport = await store.call({ method: "GET", path: "/", decode: String }).catch((error) => error.reason);
+      let transport;
+      for (let n = 0; n < ${calls}; n++) transport = await store.call({ method: "GET", path: "/", decode: String }).catch((error) => error.reason);
       console.log(transport, process.moduleLoadList.some((name) => name.includes("undici")));`;
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script], { env });
     return stdout.trim();
@@ -104,6 +105,16 @@ describe("a new process", () => {
     const server = await serveForTest(nameTransport, tls);
     server.keepAliveTimeout = 600_000;
     expect(await run(server.url, { NODE_EXTRA_CA_CERTS: authority.cert })).toBe("node:http false");
+  });
+
+  test("keeps a TLS connection whose response arrives before Node has confirmed the write", async () => {
+    const server = await serveForTest(nameTransport, tls);
+    let connections = 0;
+    server.on("secureConnection", () => connections++);
+    const beBusy = `process.getBuiltinModule("diagnostics_channel").subscribe("http.client.request.start", () =>
+      process.nextTick(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50)));`;
+    await run(server.url, { NODE_EXTRA_CA_CERTS: authority.cert }, beBusy, 6);
+    expect(connections).toBe(1);
   });
 
   test("trusts tls.setDefaultCACertificates, and no other authority", async () => {

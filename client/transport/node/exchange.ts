@@ -57,7 +57,8 @@ export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> 
       received = new ReceivedBody(message, () => request.destroy());
       message.on("end", () => {
         noteLifetime(socket, message);
-        if (!request.writableEnded) request.destroy(); // the server has not waited for the rest of the upload
+        unlink(); // a caller that aborts when it is done would close a connection that can be kept
+        if (!request.writableFinished) void closeUnlessSent(request);
       });
       resolve({ message, body: received });
     });
@@ -70,6 +71,12 @@ export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> 
       if (received === undefined) fail(new Error("the connection was closed without a response"));
     });
   });
+}
+
+/** Ends an upload for which the server has not waited. TLS confirms a write only after the next poll, which may bring the response first. */
+async function closeUnlessSent(request: ClientRequest): Promise<void> {
+  if (request.writableEnded) await untilPolled();
+  if (!request.writableFinished) request.destroy();
 }
 
 /** @returns also a function that closes the connections which stay idle during the request */

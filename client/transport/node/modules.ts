@@ -33,6 +33,7 @@ export interface IncomingMessage {
 export interface ClientRequest {
   readonly reusedSocket: boolean;
   readonly writableEnded: boolean;
+  readonly writableFinished: boolean;
   readonly destroyed: boolean;
   on(event: "socket", listener: (socket: Socket) => void): void;
   on(event: "response", listener: (message: IncomingMessage) => void): void;
