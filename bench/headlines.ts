@@ -58,8 +58,10 @@ export function headlineTable(headlines: readonly Headline[], run: Run): string 
     };
     return [title, detail === undefined ? measure : `${measure} (${detail})`, cell("Quorate"), cell("etcd"), cell("Redis")];
   });
-  const { etcd, Redis, Node } = run.versions;
-  const caption = `One run with rounds of ${run.seconds} s on ${run.machine}, with Node ${Node}.`;
+  const first = run.rows.find(({ workload }) => workload === headlines[0]!.workload)!;
+  const { versions, seconds, machine } = run.others?.find(({ command }) => command.split(" ").includes(first.name)) ?? run;
+  const { etcd, Redis, Node } = versions;
+  const caption = `One run with rounds of ${seconds} s on ${machine}, with Node ${Node}.`;
   return `${figureTable(["Quorate", `etcd ${etcd}`, `Redis ${Redis}`], lines)}\n\n_${caption}_`;
 }
 

@@ -7,7 +7,7 @@ import type { NamedRow, Run } from "./row.ts";
 const pageOf = (contents: string): string => `Text.\n\n<!-- figures: ${contents} -->\n\n| old |\n| --- |\n| 1   |\n\nMore.\n`;
 const row = (name: string, ours: number, measure = "requests/s") => ({ name, workload: `v3 ${name}`, measure, ours, etcd: 100 });
 const runOf = (...rows: readonly NamedRow[]): Run => ({
-  command: "put",
+  command: [...new Set(rows.map(({ name }) => name))].join(" "),
   machine: "2 cores",
   versions: { Node: "24.0.0", etcd: "3.7.4", Redis: "7.0.15" },
   rounds: 3,
@@ -51,16 +51,17 @@ test("a run that lacks a workload of the page is refused", () => {
 test("a new run replaces the figures and the setup", () => {
   const before = withFigures(["setup", "put"].map(pageOf).join("\n"), runOf(row("put", 250)));
   const page = withFigures(before, { ...runOf(row("put", 900)), seconds: 5 });
-  expect(page).toContain("| Command | `npm run bench -- put --rounds 3 --seconds 5` |");
+  expect(page).toContain("| `npm run bench -- put --rounds 3 --seconds 5` | 2 cores |");
   expect(page).toContain("| **900** | 100 |");
   expect(page).not.toMatch(/250|--seconds 2/);
 });
 
-test("a run keeps the other workloads of an earlier one only if it has the same setup", () => {
+test("a run keeps the other workloads of an earlier one, with their setup", () => {
   const [earlier, run] = [runOf(row("put", 1), row("one", 2)), runOf(row("put", 3))];
-  expect(completed(run, earlier)).toMatchObject({ command: "put one", rows: [row("put", 3), row("one", 2)] });
-  expect(() => completed({ ...run, machine: "8 cores" }, earlier)).toThrow("8 cores");
-  expect(completed({ ...earlier, machine: "8 cores" }, earlier).machine).toBe("8 cores");
+  expect(completed(run, earlier)).toMatchObject({ command: "put one", others: [], rows: [row("put", 3), row("one", 2)] });
+  const mixed = completed({ ...run, machine: "8 cores" }, earlier);
+  expect(withFigures(pageOf("setup"), mixed)).toMatch(/-- put --.* 8 cores .*\n.*-- one --.* 2 cores /);
+  expect(completed({ ...runOf(row("one", 4)), machine: "8 cores" }, mixed)).toMatchObject({ command: "one put", others: [] });
 });
 
 const of = (workload: string, measure: string, ours: number, others = {}): NamedRow => ({ ...row("any", ours, measure), workload, others });

@@ -11,7 +11,7 @@ import { comparisonTable } from "./comparison.ts";
 import { gatewayTable } from "./gateway/table.ts";
 import { HEADLINES, README_HEADLINES, headlineBars, headlineTable } from "./headlines.ts";
 import { ratioChart } from "./ratio-chart.ts";
-import type { Row, Run } from "./row.ts";
+import { type Row, type Run, type Setup, setupsOf } from "./row.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const PAGES = [
@@ -34,19 +34,19 @@ export function withFigures(page: string, run: Run): string {
   return page.replaceAll(GENERATED, (_, comment: string, contents: string) => `${comment}${tableOf(contents, run)}\n`);
 }
 
-/**
- * Completes a run with the other workloads of an earlier one.
- * @throws Error if that needs figures from another setup, because the pages state only one
- */
+/** Completes a run with the other workloads of earlier ones. Each workload keeps the setup in which it was measured. */
 export function completed(run: Run, earlier: Run): Run {
   const measured = new Set(run.rows.map(({ name }) => name));
-  const kept = earlier.rows.filter(({ name }) => !measured.has(name));
-  if (kept.length === 0) return run;
-  const setupOf = (one: Run): string => JSON.stringify([one.machine, one.versions, one.rounds, one.seconds]);
-  if (setupOf(run) !== setupOf(earlier))
-    throw new Error(`a run with only some workloads needs the setup ${setupOf(earlier)}, but has ${setupOf(run)}`);
-  const rows = [...run.rows, ...kept];
-  return { ...run, command: [...new Set(rows.map(({ name }) => name))].join(" "), rows };
+  const keptOf = ({ command }: Setup): string[] => command.split(" ").filter((name) => !measured.has(name));
+  const textOf = ({ machine, versions, rounds, seconds }: Setup): string => JSON.stringify([machine, versions, rounds, seconds]);
+  const kept = setupsOf(earlier).filter((setup) => keptOf(setup).length > 0);
+  const ofSameSetup = kept.filter((setup) => textOf(setup) === textOf(run)).flatMap(keptOf);
+  return {
+    ...run,
+    command: [...measured, ...ofSameSetup].join(" "),
+    others: kept.filter((setup) => textOf(setup) !== textOf(run)).map((setup) => ({ ...setup, command: keptOf(setup).join(" ") })),
+    rows: [...run.rows, ...earlier.rows.filter(({ name }) => !measured.has(name))],
+  };
 }
 
 function tableOf(contents: string, run: Run): string {
@@ -62,15 +62,12 @@ function rowsOf({ rows }: Run, name: string): Row[] {
   return found;
 }
 
-function setupTable({ command, machine, versions, rounds, seconds }: Run): string {
-  const programs = Object.entries(versions).map((entry) => entry.join(" "));
-  return [
-    "| Setup | |",
-    "| --- | --- |",
-    `| Hardware | ${machine} |`,
-    `| Versions | ${programs.join(", ")} |`,
-    `| Command | \`npm run bench -- ${command} --rounds ${rounds} --seconds ${seconds}\` |`,
-  ].join("\n");
+function setupTable(run: Run): string {
+  const lines = setupsOf(run).map(({ command, machine, versions, rounds, seconds }) => {
+    const programs = Object.entries(versions).map((entry) => entry.join(" "));
+    return `| \`npm run bench -- ${command} --rounds ${rounds} --seconds ${seconds}\` | ${machine} | ${programs.join(", ")} |`;
+  });
+  return ["| Command | Hardware | Versions |", "| --- | --- | --- |", ...lines].join("\n");
 }
 
 if (import.meta.main) {

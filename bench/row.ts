@@ -22,8 +22,8 @@ export interface Row {
 /** A row with the name of its workload on the command line. */
 export type NamedRow = Row & { readonly name: string };
 
-/** What `--json` writes: the rows of one run, and how it was made. */
-export interface Run {
+/** How a run was made. */
+export interface Setup {
   /** The arguments of `npm run bench`. */
   readonly command: string;
   readonly machine: string;
@@ -31,7 +31,18 @@ export interface Run {
   readonly versions: Readonly<Record<string, string | undefined>>;
   readonly rounds: number;
   readonly seconds: number;
+}
+
+/** What `--json` writes: the rows of one run, and how it was made. */
+export interface Run extends Setup {
   readonly rows: readonly NamedRow[];
+  /** If it was completed with the rows of runs with other setups: these, each with the workloads that it provides. */
+  readonly others?: readonly Setup[];
+}
+
+/** The setups of all rows of a run. */
+export function setupsOf({ rows: _, others = [], ...own }: Run): Setup[] {
+  return [own, ...others];
 }
 
 /** Prints progress messages while a workload runs. */
