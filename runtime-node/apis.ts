@@ -22,16 +22,20 @@ import { RequestRate } from "../core/api/http/request-rate.ts";
 import type { Metrics } from "../core/api/metrics-port.ts";
 import { type V1Deps, type V1Services, v1Services } from "../core/api/v1/framework/services.ts";
 import { CLUSTER_POLL_MS, ClusterEventLog } from "../core/api/v1/history/cluster-event-log.ts";
-import { countDeadLetters } from "../core/api/v1/jobs/failure-scans.ts";
-import { countDownServices } from "../core/api/v1/jobs/service-scans.ts";
+import { findDeadLetters } from "../core/api/v1/jobs/failure-scans.ts";
+import { findServiceProblems } from "../core/api/v1/jobs/service-problems.ts";
+import { demandReviewOf } from "../core/api/v1/jobs/unmet-demand.ts";
+import { usageFacts } from "../core/api/v1/jobs/usage-facts.ts";
+import { tokenProblemsOf } from "../core/api/v1/history/incident-apps.ts";
 import { TokenExpiryLog, readFirstTokenEnd } from "../core/api/auth/app-token-expiry.ts";
-import { refusedNames } from "../core/api/auth/revoked-token-use.ts";
+import { serviceRequestsOf } from "../core/api/usage/service-requests.ts";
 import { findJobProblems, onePerJob } from "../core/api/v1/jobs/find-problems.ts";
 import { createJobs } from "../core/api/v1/jobs/create-jobs.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
 import { withDnsRecords } from "../core/discovery/dns.ts";
 import { overlay } from "../core/overlay.ts";
+import { segmentOf } from "../core/recipes/names.ts";
 import { CHECK_HOSTS_FLAG } from "../core/recipes/registry/service-check.ts";
 import type { Member } from "../core/replica/member.ts";
 import type { TransportStats } from "../core/replica/transport-port.ts";
@@ -88,7 +92,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       .flatMap(({ namespace, jobProblems }) => jobProblems!().map((problem) => ({ ...problem, namespace })))
       .slice(0, SHARED_PROBLEMS_MAX),
   );
-  local.shareRefusedApps(() => [...ofNamespaces].flatMap((one) => refusedNames(one.member.store, one.namespace!, one.wallMs())));
+  local.shareUsage(() => usageFacts(allServices()));
   const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({
@@ -180,13 +184,17 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       for (const services of allServices()) yield { namespace: services.namespace, problems: onePerJob(await findJobProblems(services)) };
     },
     async *deadLetters() {
-      for (const services of allServices()) yield { namespace: services.namespace, count: await countDeadLetters(services) };
+      for (const services of allServices()) yield { namespace: services.namespace, queues: await findDeadLetters(services) };
     },
     async *downServices() {
-      for (const services of allServices()) yield { namespace: services.namespace, counts: await countDownServices(services) };
+      for (const services of allServices()) yield { namespace: services.namespace, down: (await findServiceProblems(services)).down };
     },
     appTokens: () =>
-      [...ofNamespaces].map(({ namespace, member: { store } }) => ({ namespace: namespace!, endsAt: readFirstTokenEnd(store) })),
+      [...ofNamespaces].map((app) => ({
+        namespace: app.namespace!,
+        endsAt: readFirstTokenEnd(app.member.store),
+        problems: tokenProblemsOf(app),
+      })),
     http: { ...httpDeps(local), member, metrics },
   };
 }
@@ -264,6 +272,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
   const tick = (): void => {
     jobs.tick();
     tokenLog.check();
+    demandReviewOf(jobServices).tick();
   };
   return { tick, serve, pushing: jobs, jobServices };
 }
@@ -337,5 +346,8 @@ function socketsOf(app: App, v1: V1Sockets, onError: AppDeps["onError"]): Socket
 /** Adds DNS records for registered services if `--dns-domain` is set. */
 function withDnsOf(settings: Settings, member: Member): Member {
   const { "dns-domain": domain, "dns-preferred-zone": preferredZone } = settings;
-  return domain === undefined ? member : overlay(member, { store: withDnsRecords(member.store, { domain, preferredZone }) });
+  if (domain === undefined) return member;
+  const onQuery = (name: string, exists: boolean): void =>
+    serviceRequestsOf(member.store).add(segmentOf(name), member.time().dueMs, exists);
+  return overlay(member, { store: withDnsRecords(member.store, { domain, preferredZone, onQuery }) });
 }

@@ -21,6 +21,7 @@ import { problemReply, withCredentialsDetail } from "../core/api/http/problem.ts
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import type { V1Services } from "../core/api/v1/framework/services.ts";
 import { countFailures } from "../core/api/v1/jobs/count-failures.ts";
+import { askPeers } from "../core/api/v1/jobs/service-problems.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { QuorateError, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { Keyspace } from "../core/replica/keyspace.ts";
@@ -68,9 +69,11 @@ async function list(request: ApiRequest, deps: NamespaceAdminDeps): Promise<Name
   });
   if (new URLSearchParams(request.query).has("failures")) {
     const stores = new Map(deps.namespaceServices().map((services) => [services.namespace, services]));
+    const [any] = stores.values();
+    const peers = any === undefined ? [] : await askPeers(any);
     for (const [at, listed] of namespaces.entries()) {
       const services = stores.get(listed.name);
-      if (services !== undefined) namespaces[at] = { ...listed, failures: await countFailures(services) };
+      if (services !== undefined) namespaces[at] = { ...listed, failures: await countFailures(services, peers) };
     }
   }
   return { namespaces, more: rest.length > limit };

@@ -7,7 +7,7 @@ import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
 import { MemoryLimits } from "../core/api/memory-limits.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
-import type { JobFact, MemberFacts } from "../core/replica/member-facts.ts";
+import type { JobFact, MemberFacts, UsageFacts } from "../core/replica/member-facts.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";
@@ -93,7 +93,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   /** Set if backups are scheduled. */
   let backupRecord: () => BackupRecord | undefined = () => undefined;
   let jobProblems: () => readonly JobFact[] = () => [];
-  let refusedApps: () => readonly string[] = () => [];
+  let usage: () => UsageFacts = () => ({});
   const scheduler = nodeScheduler();
   const replica: Replica = new Replica({
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
@@ -110,7 +110,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     onRemoved: () => onRemoved(),
     onNotice,
     diskBytes: () => storage.sizeBytes(),
-    facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems(), refusedApps: refusedApps() }, backupRecord()),
+    facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems(), ...usage() }, backupRecord()),
     logReserve: () => storage.reserve(),
   });
   const address: LearnerAddress = new LearnerAddress({ settings, consensus, transport, replica, logger });
@@ -163,8 +163,8 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     shareBackupRecord: (read: () => BackupRecord | undefined): void => void (backupRecord = read),
     /** Adds the problems of background jobs to those facts. */
     shareJobProblems: (read: () => readonly JobFact[]): void => void (jobProblems = read),
-    /** Adds the apps that still send a revoked token. */
-    shareRefusedApps: (read: () => readonly string[]): void => void (refusedApps = read),
+    /** Adds what the requests to this member tell about services and tokens. */
+    shareUsage: (read: () => UsageFacts): void => void (usage = read),
   };
 }
 

@@ -337,9 +337,10 @@ export class NamespaceMember {
     this.#wasCurrentAtMs = clock.monotonicMs();
     const endWaiting = this.#beginWaiting();
     try {
-      this.#tokenLog.check();
       if (this.#expireLeases()) await this.#untilApplied();
-      return await respond();
+      const response = await respond();
+      this.#tokenLog.check(); // afterwards, because an object that has just woken up has seen no token yet
+      return response;
     } finally {
       endWaiting();
     }

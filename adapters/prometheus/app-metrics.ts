@@ -1,27 +1,33 @@
-/** What stops an application although the store works: services without a usable instance, and tokens that expire. */
+/** What stops an application although the store works: services without a usable instance, and tokens that end. */
+import { type DownService, countByCause } from "../../core/api/v1/jobs/service-problems.ts";
+import type { TokenProblem } from "../../core/replica/member-facts.ts";
+import { type Sample, limitSeries, namespaceLabel, seriesOfStores } from "./named-series.ts";
 import type { Labels, Page } from "./page.ts";
 
-/** The number of services without a usable instance in a store, by cause. */
+/** The services without a usable instance in a store. */
 export interface StoreDownServices {
   /** undefined for the default store. */
   readonly namespace: string | undefined;
-  readonly counts: Readonly<Record<string, number>>;
+  /** The worst first. */
+  readonly down: readonly DownService[];
 }
 
-/** The token of a namespace that ends first. */
-export interface AppToken {
+/** The tokens of a namespace. */
+export interface AppTokens {
   readonly namespace: string;
-  /** In milliseconds since 1970; undefined if the namespace is no app. */
+  /** When the first ends, in milliseconds since 1970; undefined if the namespace is no app. */
   readonly endsAt: number | undefined;
+  /** The worst first. */
+  readonly problems: readonly TokenProblem[];
 }
 
-/** Services are no label, because the page needs no credentials and their number has no limit. */
+/** Outages have a metric of their own, so that warnings cannot use up its series. */
 export function addDownServices(page: Page, stores: () => AsyncIterable<StoreDownServices>): void {
-  const help = "Services without a usable instance, because their instances have expired, are critical, or are all draining.";
+  const help = "Services without a usable instance, because their instances have expired, are critical, are all draining, or were removed.";
   page.labelled("gauge", "quorate_services_down", help, ["cause", "namespace"], async () => {
     const samples: [Labels, number][] = [];
-    for await (const { namespace, counts } of stores()) {
-      for (const [cause, count] of Object.entries(counts)) {
+    for await (const { namespace, down } of stores()) {
+      for (const [cause, count] of Object.entries(countByCause(down))) {
         // There can be thousands of namespaces, so healthy ones have no series.
         if (namespace === undefined) samples.push([{ cause }, count]);
         else if (count > 0) samples.push([{ cause, namespace }, count]);
@@ -29,12 +35,35 @@ export function addDownServices(page: Page, stores: () => AsyncIterable<StoreDow
     }
     return samples;
   });
+  const outageHelp = "1 for each service that callers keep asking this member for, although it has no usable instance.";
+  page.labelled("gauge", "quorate_service_outage", outageHelp, ["name", "namespace"], () =>
+    seriesOfStores(stores(), ({ namespace, down }) =>
+      down.filter(({ asked }) => asked).map(({ service }) => [{ name: service, namespace: namespaceLabel(namespace) }, 1]),
+    ),
+  );
+  page.labelled(
+    "gauge",
+    "quorate_service_unusable",
+    "1 for each other service without a usable instance.",
+    ["cause", "name", "namespace"],
+    () =>
+      seriesOfStores(stores(), ({ namespace, down }) =>
+        down.filter(({ asked }) => !asked).map(({ service, cause }) => [{ cause, name: service, namespace: namespaceLabel(namespace) }, 1]),
+      ),
+  );
 }
 
-/** Only the first expiry of each app, because the page must not name its services. */
-export function addAppTokens(page: Page, tokens: () => readonly AppToken[]): void {
+export function addAppTokens(page: Page, tokens: () => readonly AppTokens[]): void {
   const help = "When the first token of an app or of its services expires, in seconds since 1970. 0 if it was revoked with its issuer's.";
   page.labelled("gauge", "quorate_app_token_expiry_timestamp_seconds", help, ["namespace"], () =>
     tokens().flatMap(({ namespace, endsAt }): [Labels, number][] => (endsAt === undefined ? [] : [[{ namespace }, endsAt / 1_000]])),
+  );
+  const endHelp = "When a token that an app or a service may need ends or has ended, in seconds since 1970, by its use at this member.";
+  page.labelled("gauge", "quorate_app_token_end_timestamp_seconds", endHelp, ["namespace", "use", "user"], () =>
+    limitSeries(
+      tokens().map(({ namespace, problems }) =>
+        problems.filter(({ use }) => use !== "unused").map(({ user, use, endsAt }): Sample => [{ namespace, use, user }, endsAt / 1_000]),
+      ),
+    ),
   );
 }

@@ -1,5 +1,8 @@
 /** The number of background jobs that have stopped or keep failing, and of dead letters. */
-import type { JobKind, JobProblem } from "../../core/api/v1/jobs/job-problems.ts";
+import type { DeadLetters } from "../../core/api/v1/jobs/failure-scans.ts";
+import type { FoundProblem } from "../../core/api/v1/jobs/find-problems.ts";
+import type { JobKind } from "../../core/api/v1/jobs/job-problems.ts";
+import { namespaceLabel, seriesOfStores } from "./named-series.ts";
 import type { Labels, Page } from "./page.ts";
 
 const KINDS: readonly JobKind[] = ["target", "schedule", "subscription", "check"];
@@ -7,7 +10,7 @@ const KINDS: readonly JobKind[] = ["target", "schedule", "subscription", "check"
 export interface StoreJobProblems {
   /** undefined for the default store. */
   readonly namespace: string | undefined;
-  readonly problems: readonly JobProblem[];
+  readonly problems: readonly FoundProblem[];
 }
 
 export function addJobProblems(page: Page, stores: () => AsyncIterable<StoreJobProblems>): void {
@@ -24,21 +27,32 @@ export function addJobProblems(page: Page, stores: () => AsyncIterable<StoreJobP
     }
     return samples;
   });
+  const failingHelp = "1 for each of these jobs. The name is empty if all of its kind are affected.";
+  page.labelled("gauge", "quorate_job_failing", failingHelp, ["kind", "name", "namespace"], () =>
+    seriesOfStores(stores(), ({ namespace, problems }) =>
+      problems.map(({ job, subject }) => [{ kind: job, name: subject ?? "", namespace: namespaceLabel(namespace) }, 1]),
+    ),
+  );
 }
 
-/** The number of dead letters in all queues of a store. */
+/** The queues of a store that have dead letters. */
 export interface StoreDeadLetters extends Pick<StoreJobProblems, "namespace"> {
-  readonly count: number;
+  readonly queues: readonly DeadLetters[];
 }
 
-/** Queues are no label, because the page needs no credentials and their number has no limit. */
 export function addDeadLetters(page: Page, stores: () => AsyncIterable<StoreDeadLetters>): void {
   page.labelled("gauge", "quorate_dead_letters", "Dead letters in all queues of a store.", ["namespace"], async () => {
     const samples: [Labels, number][] = [];
-    for await (const { namespace, count } of stores()) {
+    for await (const { namespace, queues } of stores()) {
+      const count = queues.reduce((sum, queue) => sum + queue.count, 0);
       if (namespace === undefined) samples.push([{}, count]);
       else if (count > 0) samples.push([{ namespace }, count]);
     }
     return samples;
   });
+  page.labelled("gauge", "quorate_queue_dead_letters", "Dead letters of each queue that has any.", ["name", "namespace"], () =>
+    seriesOfStores(stores(), ({ namespace, queues }) =>
+      queues.map(({ queue, count }) => [{ name: queue, namespace: namespaceLabel(namespace) }, count]),
+    ),
+  );
 }

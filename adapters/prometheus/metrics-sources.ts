@@ -13,7 +13,7 @@ import type { Histogram } from "../../core/api/histogram.ts";
 import type { BackupStats } from "./backup-metrics.ts";
 import type { LimitSources } from "./limit-metrics.ts";
 import type { Measures } from "./measures.ts";
-import type { AppToken, StoreDownServices } from "./app-metrics.ts";
+import type { AppTokens, StoreDownServices } from "./app-metrics.ts";
 import type { StoreDeadLetters, StoreJobProblems } from "./job-metrics.ts";
 import type { StorePushStats } from "./push-metrics.ts";
 
@@ -46,7 +46,7 @@ export interface MetricsSources extends LimitSources {
   readonly jobProblems: () => AsyncIterable<StoreJobProblems>;
   readonly deadLetters: () => AsyncIterable<StoreDeadLetters>;
   readonly downServices: () => AsyncIterable<StoreDownServices>;
-  readonly appTokens: () => readonly AppToken[];
+  readonly appTokens: () => readonly AppTokens[];
   readonly certificates: () => readonly CertificateExpiry[];
   /** Undefined without `--backup-to`. */
   readonly backups?: BackupStats | undefined;

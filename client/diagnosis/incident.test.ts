@@ -75,15 +75,28 @@ test("services that are down are bad, also those beyond the list, and one that i
   const expired = [{ id: "a", expiredAt: SINCE }];
   const linesOf = (cause: "critical" | "draining"): string[] =>
     incidentLines({ ...REPORT, down: { count: 2, first: [{ service: "web", cause, expired, omitted: 4 }] } })
-      .filter(({ found }) => /down|out of traffic/.test(found))
+      .filter(({ found }) => /down|out of traffic|usable/.test(found))
       .map(lineText);
   expect(linesOf("critical")).toEqual([
     `bad     service web: down, because its instances are critical or have expired: a at ${AT}, and 4 more`,
-    "bad     more: 1 other services are down or out of traffic",
+    "bad     more: 1 other services have no usable instance",
   ]);
   expect(linesOf("draining")).toEqual([
     expect.stringMatching(/^warning service web: out of traffic/),
     expect.stringMatching(/^warning more/),
+  ]);
+});
+
+test("only a service that callers ask for is bad", () => {
+  const web = { service: "web", cause: "removed", asked: true, since: SINCE, expired: [], omitted: 0 } as const;
+  const preview = { service: "preview", cause: "expired", asked: false, expired: [{ id: "a", expiredAt: SINCE }], omitted: 0 } as const;
+  const unknownServices = { count: 1, first: ["wbe"] };
+  const lines = incidentLines({ ...REPORT, downCount: 1, down: { count: 3, first: [web, preview] }, unknownServices }).map(lineText);
+  expect(lines.filter((line) => line.includes("service") && !line.includes("api/"))).toEqual([
+    expect.stringMatching(`^bad     service web: down, because no instance is registered. Callers ask for it, .* since ${AT}`),
+    expect.stringMatching(/^warning service preview: unusable, because its instances have expired: a at .* ends after an hour/),
+    expect.stringMatching(/^warning more: 1 other/),
+    expect.stringMatching(/^warning unknown services: callers keep asking for wbe,/),
   ]);
 });
 

@@ -22,6 +22,10 @@ export interface Incident {
   }[];
   /** Services without a usable instance. Earlier releases do not look for them. */
   readonly down?: Listed<DownService>;
+  /** How many of them callers ask for. Releases before 0.9 omit it. */
+  readonly downCount?: number;
+  /** Names that callers keep asking for, and that are not known to have had an instance. */
+  readonly unknownServices?: Listed<string>;
   /** What was not examined completely. */
   readonly incomplete?: readonly ("queues" | "topics" | "config" | "services")[];
   readonly failing?: Listed<{
@@ -62,11 +66,13 @@ export interface Incident {
     readonly onlyJobs?: boolean;
     /** A rotation has replaced the revoked token. */
     readonly replaced?: boolean;
-    /** It has another token, and nothing has used the revoked one. */
+    /** Nothing has used the revoked token, and it has another one or is idle. */
     readonly unused?: boolean;
+    /** No job has stopped, and no request was refused. */
+    readonly unconfirmed?: boolean;
   }[];
-  /** Apps with a token that has expired or expires within 30 days. */
-  readonly expiringApps?: readonly { readonly name?: string; readonly service?: string; readonly expiresAt: number }[];
+  /** Apps with a token that has ended, is replaced, or expires within 30 days. */
+  readonly expiringApps?: readonly ExpiringApp[];
   /** Apps whose tokens from before a rotation are still valid. */
   readonly rotatedApps?: readonly { readonly name?: string; readonly service?: string; readonly expiresAt: number }[];
   /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
@@ -110,11 +116,25 @@ export interface IncidentMember {
 /** A service without a usable instance. */
 export interface DownService {
   readonly service: string;
-  readonly cause: "expired" | "critical" | "draining";
+  /** Whether callers keep asking for it. Releases before 0.9 do not know. */
+  readonly asked?: boolean | undefined;
+  /** Since when it has had no usable instance, if that is known. */
+  readonly since?: number | undefined;
+  readonly cause: "expired" | "critical" | "draining" | "removed";
   /** The newest first. */
   readonly expired: readonly { readonly id: string; readonly expiredAt: number }[];
   /** Number of earlier ones. */
   readonly omitted: number;
+}
+
+/** A token of an app that has ended or ends soon. Releases before 0.9 report neither its cause nor its use. */
+export interface ExpiringApp {
+  readonly name?: string;
+  readonly service?: string;
+  readonly expiresAt: number;
+  readonly cause?: "expiry" | "rotation" | "revocation";
+  readonly use?: "failing" | "refused" | "sent" | "unknown" | "unused";
+  readonly sentAt?: number;
 }
 
 export interface IncidentJob {
@@ -131,9 +151,11 @@ export interface FailureCounts {
   readonly jobs?: number;
   readonly deadLetters?: number;
   readonly criticalServices?: number;
-  /** Services whose instances have all expired or are critical. */
+  /** Services without a usable instance that callers ask for. */
   readonly downServices?: number | undefined;
-  /** Services whose instances are all out of traffic. */
+  /** Other services whose instances have all expired recently. */
+  readonly expiredServices?: number | undefined;
+  /** Other services whose instances are all out of traffic. */
   readonly drainedServices?: number | undefined;
   /** Whether all these jobs and dead letters belong to `defineJobs`. */
   readonly onlyDefinedJobs?: boolean;
@@ -161,18 +183,35 @@ function holderText(name: string | undefined, service: string | undefined): stri
   return name === undefined ? `service ${service}` : `service ${service} of app ${name}`;
 }
 
-const rotateCommand = (name: string | undefined, service: string | undefined): string =>
-  `quorate app rotate ${name ?? "NAME"}${service === undefined ? "" : ` --service ${service}`}`;
+/** Unlike a rotation, it ends none of the holder's other tokens, which other programs may need. */
+const issueCommand = (name: string | undefined, service: string | undefined): string =>
+  `quorate app create ${name ?? "NAME"}${service === undefined ? "" : ` --service ${service}`}`;
 
-/** A line for each app or service whose token needs to be rotated. */
+/** A line for each app or service with a token that has ended or ends soon. */
 export function expiringAppLines({ expiringApps = [], namespace, time = 0 }: Partial<Incident>): readonly IncidentLine[] {
   const where = namespace === undefined ? "" : ` at the address without /ns/${namespace}`;
-  return expiringApps.map(({ name, service, expiresAt }) => ({
-    what: holderText(name, service),
-    state: expiresAt <= time ? "bad" : "warning",
-    // The store cannot know which of several tokens is deployed.
-    found: `one of its tokens ${expiresAt <= time ? "expired" : "expires"} at ${exact(expiresAt)}. Run ${rotateCommand(name, service)}${where}, and deploy the new token`,
-  }));
+  return expiringApps.map(({ name, service, expiresAt, cause = "expiry", use, sentAt }): IncidentLine => {
+    const hasEnded = expiresAt <= time;
+    const end = {
+      expiry: `${hasEnded ? "expired" : "expires"} at ${exact(expiresAt)}`,
+      rotation: `is from before the last rotation, and ${hasEnded ? "ended" : "ends"} at ${exact(expiresAt)}`,
+      revocation: "was revoked",
+    }[cause];
+    const lastSent = sentAt === undefined ? "" : `, last at ${exact(sentAt)}`;
+    const found = {
+      failing: `its requests keep being refused${lastSent}, because their token ${end}`,
+      refused: `a request was refused${lastSent}, because its token ${end}`,
+      sent: `a token that is still being sent${lastSent}, ${end}`,
+      unknown: `one of its tokens ${end}`,
+      unused: `its token ${end}, and is not being sent`,
+    }[use ?? "unknown"];
+    const issue = `${issueCommand(name, service)}${where}, and deploy the new token`;
+    const renewal = use === "unused" ? `If it is still needed, run ${issue}` : `Run ${issue}`;
+    const advice = cause === "expiry" ? renewal : "Deploy the current token wherever this one is still in use";
+    const isFailing = use === undefined ? hasEnded : use === "failing";
+    const state = isFailing ? "bad" : use === "unused" ? "ok" : "warning";
+    return { what: holderText(name, service), state, found: `${found}. ${advice}` };
+  });
 }
 
 /** A line for each rotation whose overlap has not ended. It is no problem, because a rotation is part of normal operation. */
@@ -188,20 +227,21 @@ export function rotatedAppLines({ rotatedApps = [] }: Partial<Incident>): readon
 export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readonly IncidentLine[] {
   return revokedApps
     .filter(({ unused }) => unused !== true)
-    .map(({ name, service, onlyJobs, replaced }) => ({
+    .map(({ name, service, onlyJobs, replaced, unconfirmed }) => ({
       what: holderText(name, service),
-      state: "bad",
+      state: unconfirmed === true ? "warning" : "bad",
       found: onlyJobs
         ? "jobs have stopped, because the token that declared them was revoked with those of the administrator who issued it. If the app still uses that token, deploy its current one. Then run quorate app sync with the current token, or declare the jobs again"
         : replaced
           ? "its token from before the last rotation was revoked with those of the administrator who issued it. Deploy the current token wherever the earlier one is still in use, and sync the app's jobs"
-          : `its token was revoked with those of the administrator who issued it. Run ${rotateCommand(name, service)}, deploy the new token, and sync the app's jobs`,
+          : `its token was revoked with those of the administrator who issued it. Run ${issueCommand(name, service)}, deploy the new token, and sync the app's jobs`,
     }));
 }
 
 /** Such as "5 dead letters, 1 service down". Empty if nothing has failed. */
 export function failuresText(failures: FailureCounts): string {
-  const { jobs = 0, deadLetters = 0, criticalServices = 0, downServices = 0, drainedServices = 0, revokedToken = false } = failures;
+  const { jobs = 0, deadLetters = 0, criticalServices = 0, revokedToken = false } = failures;
+  const { downServices = 0, expiredServices = 0, drainedServices = 0 } = failures;
   const counted = (count: number, noun: string, state = ""): string[] =>
     count === 0 ? [] : [`${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}${state}`];
   return [
@@ -210,6 +250,7 @@ export function failuresText(failures: FailureCounts): string {
     ...(jobs === 0 ? [] : [failingJobsText(jobs)]),
     ...counted(deadLetters, "dead letter"),
     ...counted(criticalServices, "service", " with a critical instance"),
+    ...counted(expiredServices, "service", " with only expired instances"),
     ...counted(drainedServices, "service", " out of traffic"),
   ].join(", ");
 }
@@ -224,29 +265,53 @@ export function expiredText({ expired, omitted }: Pick<DownService, "expired" | 
   return `${named.join(", ")}${others === 0 ? "" : `, and ${others.toLocaleString("en")} more`}`;
 }
 
-/** Why a service cannot take requests. */
-export const DOWN_CAUSES: Readonly<Record<DownService["cause"], string>> = {
-  expired: "down, because its instances have expired",
-  critical: "down, because its instances are critical",
-  draining: "out of traffic, because its instances are draining, in maintenance or have weight 0",
+const CAUSES: Readonly<Record<DownService["cause"], string>> = {
+  expired: "its instances have expired",
+  critical: "its instances are critical",
+  draining: "its instances are draining, in maintenance or have weight 0",
+  removed: "no instance is registered",
 };
 
-/** Says why a service cannot take requests, and names its expired instances. */
+/** Whether users are affected. Releases before 0.9 do not know of callers, so every failure counts there. */
+export const isOutage = ({ asked, cause }: Pick<DownService, "asked" | "cause">): boolean => asked ?? cause !== "draining";
+
+/** Says whether a service is down, and why it cannot take requests. */
+export function causeText(one: Pick<DownService, "asked" | "cause">): string {
+  const state = isOutage(one) ? "down" : one.cause === "draining" ? "out of traffic" : "unusable";
+  return `${state}, because ${CAUSES[one.cause]}`;
+}
+
+/** Like `causeText`, with the expired instances. */
 export function downText(one: Omit<DownService, "service">): string {
-  if (one.expired.length === 0) return DOWN_CAUSES[one.cause];
-  const joint = { expired: "", critical: " or have expired", draining: ", or have expired in maintenance" }[one.cause];
-  return `${DOWN_CAUSES[one.cause]}${joint}: ${expiredText(one)}`;
+  if (one.expired.length === 0) return causeText(one);
+  return `${causeText(one)}${one.cause === "expired" ? "" : " or have expired"}: ${expiredText(one)}`;
+}
+
+function downAdvice({ asked, since, cause }: DownService): string {
+  if (asked === true) return `. Callers ask for it, and it has had no usable instance${began(since)}. Provide one, or stop the callers`;
+  if (cause !== "expired") return "";
+  const end = asked === false ? ". No caller is known to ask for it, so this warning ends after an hour" : "";
+  return `${end}. Start it again, or if it is no longer needed, run quorate service remove with its name`;
 }
 
 /** A line for each service without a usable instance. */
-function downLines({ down }: Partial<Incident>): readonly IncidentLine[] {
+function downLines({ down, downCount }: Partial<Incident>): readonly IncidentLine[] {
   const lines = (down?.first ?? []).map((one): IncidentLine => {
-    const advice =
-      one.cause === "expired" ? ". Start it again, or if it is no longer needed, run quorate service remove with its name" : "";
-    return { what: `service ${one.service}`, state: one.cause === "draining" ? "warning" : "bad", found: downText(one) + advice };
+    return { what: `service ${one.service}`, state: isOutage(one) ? "bad" : "warning", found: downText(one) + downAdvice(one) };
   });
   // The worst come first, so the last line tells how bad the others can be.
-  return [...lines, ...more(down, "services are down or out of traffic").map((line) => ({ ...line, state: lines.at(-1)!.state }))];
+  const hasMoreOutages = downCount === undefined ? lines.at(-1)?.state === "bad" : downCount > lines.length;
+  const rest = more(down, "services have no usable instance");
+  return [...lines, ...rest.map((line): IncidentLine => (hasMoreOutages ? { ...line, state: "bad" } : line))];
+}
+
+/** One line for the names that callers ask for in vain, if there are any. */
+export function unknownServiceLines({ unknownServices }: Partial<Incident>): readonly IncidentLine[] {
+  if (unknownServices === undefined) return [];
+  const names = unknownServices.first.slice(0, NAMED_MAX);
+  const others = unknownServices.count > names.length ? ` and ${unknownServices.count - names.length} more` : "";
+  const found = `callers keep asking for ${names.join(", ")}${others}, of which no instance is known. Check the name and the namespace in the caller and in the service`;
+  return [{ what: "unknown services", state: "warning", found }];
 }
 
 /** A line for each part that the report has not examined completely. */
@@ -334,6 +399,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       return { what, state: "warning" as const, found: `running, but without a majority; ${memberText(one)}` };
     }),
     ...downLines(incident),
+    ...unknownServiceLines(incident),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
       what: `service ${service}/${id}`,
       state: "warning" as const,

@@ -57,7 +57,8 @@ export async function announceService(
   const ttlSeconds = holdTtlSeconds(ttl, "7d");
   warnOnce(unitWarning("ttl", ttl));
   const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
-  const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, headersOf(context, secret));
+  const headers = { ...headersOf(context, secret).headers, "quorate-announcement": "true" };
+  const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, { headers });
   const entered = await serverOf(context, "announceService").call(call, signal);
   return { id, ttlSeconds, secret: secret ?? entered.secret!, revision: entered.revision };
 }

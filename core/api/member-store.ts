@@ -27,6 +27,7 @@ import { isKnownToBeLong, hasLazyList, listsOf, prepareAll } from "../store/long
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
+import { serviceOfRange, serviceRequestsOf } from "./usage/service-requests.ts";
 import { WatchReader } from "./watch-reader.ts";
 import type { Scheduler } from "../flow/scheduler.ts";
 import type { Requester } from "./requester.ts";
@@ -144,6 +145,7 @@ export class MemberStore implements Store {
     const read = (): (RangeResult & AsOf) | Promise<RangeResult & AsOf> => {
       const { revision } = store;
       const found = this.#open(request, bytesMax);
+      this.#recordServiceRequest(request, found instanceof LongRange || found.kvs.length > 0);
       return found instanceof LongRange
         ? this.#readInSlices(found, bytesMax ?? Infinity, signal).then((all) => ({ ...all, revision }))
         : { ...found, revision };
@@ -151,6 +153,12 @@ export class MemberStore implements Store {
     const bytesOf = (found: ReturnType<typeof read>): number => (found instanceof Promise ? BUDGET_BYTES : replyBytes([found.kvs]));
     const scheduled = () => this.#schedule(request, signal, read, bytesOf, requester) as ReturnType<typeof read>;
     return requester === undefined ? this.#asList(request, { signal, read: scheduled, entriesOf: ({ kvs }) => kvs.length }) : scheduled();
+  }
+
+  /** Every list and pick of a service reads its range, with the permissions of the caller. */
+  #recordServiceRequest(request: RangeRequest, exists: boolean): void {
+    const segment = request.revision > 0 ? undefined : serviceOfRange(request);
+    if (segment !== undefined) serviceRequestsOf(this.#member.store).add(segment, this.#member.time().dueMs, exists);
   }
 
   #schedule<T>(
@@ -247,7 +255,13 @@ export class MemberStore implements Store {
     if (isReadOnly(request)) {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
       const { store } = this.#member;
-      const read = (): TxnResult & AsOf => ({ ...store.readTxn(request), revision: store.revision });
+      const read = (): TxnResult & AsOf => {
+        const result = store.readTxn(request);
+        const [operation, response] = [request.success[0], result.responses[0]];
+        // This is how the client reads a range.
+        if (operation?.op === "range" && response?.op === "range") this.#recordServiceRequest(operation, response.kvs.length > 0);
+        return { ...result, revision: store.revision };
+      };
       const scheduled = async (): Promise<TxnResult & AsOf> => {
         const result = await this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found)));
         return leavesLazy || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);

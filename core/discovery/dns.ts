@@ -34,6 +34,8 @@ export interface DnsOptions {
   readonly domain: string;
   /** Clients are sent to instances in this zone as long as there are any. */
   readonly preferredZone?: string | undefined;
+  /** Called for each query for the current records of a service. @param exists whether it has an instance */
+  readonly onQuery?: ((name: string, exists: boolean) => void) | undefined;
 }
 
 const ROOT = "/skydns/";
@@ -59,7 +61,7 @@ interface Query extends RecordOptions {
 }
 
 /** Wraps a store so that services can also be read as DNS records. Stored records stay visible, unless a service has the same name. */
-export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsOptions): StoreView {
+export function withDnsRecords(store: StoreView, { domain, preferredZone, onQuery }: DnsOptions): StoreView {
   const prefix = ascii(`${ROOT}${domain.toLowerCase().split(".").toReversed().join("/")}/`);
   const cache = new RecordCache(store);
   const isOurs = ({ key }: RangeRequest): boolean => key.startsWith(prefix);
@@ -69,11 +71,13 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
     const isOne = name !== undefined && (end === EMPTY || (end > key && end <= keysUnder(ascii(`${prefix}${protocol}${name}/`)).end));
     const stored = readOf({ key, end }, { revision });
     // Counting keys is cheap only at the latest revision, so a read of the past looks for the owner of the name among all services.
-    const range = isOne && revision <= 0 ? instancesOf(store, name) : keysUnder(kindPrefix("services"));
+    const isCurrent = isOne && revision <= 0;
+    const owner = isCurrent ? ownerIn(store, name) : undefined;
+    if (isCurrent && isQueryLabel(name)) onQuery?.(owner ?? name, owner !== undefined);
+    const range = isCurrent ? instancesOf(owner) : keysUnder(kindPrefix("services"));
     const wanted = end === EMPTY ? "instance" : isOne && protocol !== "" ? "targets" : "addresses";
     const base = isOne ? ascii(prefix + protocol) : prefix;
-    const isCacheable = isOne && revision <= 0 && range.key !== range.end;
-    const cached = isCacheable ? cache.open(request, [prefix, range.key]) : undefined;
+    const cached = owner === undefined ? undefined : cache.open(request, [prefix, range.key]);
     return { request, stored, instances: readOf(range, { revision }), base, preferredZone, wanted, cached };
   };
   return overlay(store, {
@@ -84,11 +88,16 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone }: DnsO
   });
 }
 
-/** The keys of the service that owns a label; an empty range if there is none. */
-function instancesOf(store: StoreView, label: string): Pick<RangeRequest, "key" | "end"> {
+/** The name of the service that owns a label. */
+function ownerIn(store: StoreView, label: string): string | undefined {
   const all = kindPrefix("services");
   const exists = (start: string): boolean => store.range(readOf(keysUnder(ascii(all + start)), { countOnly: true })).count > 0;
-  const name = isQueryLabel(label) ? ownerOf(label, exists) : undefined;
+  return isQueryLabel(label) ? ownerOf(label, exists) : undefined;
+}
+
+/** The keys of a service; an empty range if there is none. */
+function instancesOf(name: string | undefined): Pick<RangeRequest, "key" | "end"> {
+  const all = kindPrefix("services");
   return name === undefined ? { key: all, end: all } : keysUnder(servicePrefix(name));
 }
 

@@ -2,6 +2,7 @@
  * The diagnostics that a member returns for the peer request `{ facts: true }`, so that any member can report on all, even without a
  * leader. Older releases refuse the request.
  */
+import type { Bytes } from "../bytes/bytes.ts";
 import type { SharedSettings } from "./shared-settings.ts";
 
 /** The certificate that expires first in the file of a TLS setting. */
@@ -25,6 +26,36 @@ export interface JobFact {
   readonly subject: string | null;
   readonly problem: string;
 }
+
+/** A service that callers keep asking a member for, although it has no usable instance. */
+export interface UnmetDemand {
+  /** Absent for the default store. */
+  readonly namespace?: string | undefined;
+  /** Its name, as it is in keys. */
+  readonly segment: Bytes;
+  /** Whether it is known to have had an instance. Otherwise a caller may have invented the name. */
+  readonly isKnown: boolean;
+  /** Since when it has had no usable one, if that is known, in milliseconds since 1970. */
+  readonly since?: number | undefined;
+}
+
+/** What is known of the use of a token that has ended or ends soon, the worst first. The incident report describes them. */
+export const TOKEN_USES = ["failing", "refused", "sent", "unknown", "unused"] as const;
+
+/** A token of an app that has ended or ends soon. */
+export interface TokenProblem {
+  readonly namespace?: string | undefined;
+  readonly user: string;
+  readonly use: (typeof TOKEN_USES)[number];
+  readonly cause: "expiry" | "rotation" | "revocation";
+  /** In milliseconds since 1970; 0 for a revocation at an unknown time. */
+  readonly endsAt: number;
+  /** The time of its last request, if that was recent. */
+  readonly sentAt?: number | undefined;
+}
+
+/** Maximum length of `MemberFacts.unmetDemand` and `MemberFacts.tokenProblems`. */
+export const SHARED_FINDINGS_MAX = 500;
 
 export interface MemberFacts {
   readonly version: string;
@@ -51,8 +82,12 @@ export interface MemberFacts {
   readonly forwardsRequests?: boolean;
   /** What it has seen while it leads. Earlier releases omit it. */
   readonly jobProblems?: readonly JobFact[];
-  /** The apps and services (see `refusedName`) whose revoked token it has refused since its start. Earlier releases omit it. */
+  /** The apps and services (see `refusedName`) whose revoked token it has recently refused. Earlier releases omit it. */
   readonly refusedApps?: readonly string[];
+  /** Releases before 0.9 omit it. */
+  readonly unmetDemand?: readonly UnmetDemand[];
+  /** Only of users that have sent it a token. Releases before 0.9 omit it. */
+  readonly tokenProblems?: readonly TokenProblem[];
   /** Earlier releases omit this and the following fields. */
   readonly settings?: SharedSettings;
   /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */
@@ -60,6 +95,9 @@ export interface MemberFacts {
   /** Once a scheduled backup was attempted: the time of the last success (0 if none), the attempts since then, and the interval. */
   readonly backups?: { readonly succeededMs: number; readonly attempts: number; readonly everyMs: number };
 }
+
+/** What a member knows only from the requests that it has received. */
+export type UsageFacts = Pick<MemberFacts, "refusedApps" | "unmetDemand" | "tokenProblems">;
 
 const NUMBERS = ["clockMs", "startedAt", "raftIndex", "appliedIndex", "diskBytes", "slowestWriteMs"] as const;
 
@@ -77,11 +115,18 @@ export function parseMemberFacts(response: unknown): MemberFacts | undefined {
     Array.isArray(jobProblems) &&
     jobProblems.every(isJobFact) &&
     Array.isArray(refusedApps) &&
+    isListOf(facts.unmetDemand, (one) => typeof one?.segment === "string") &&
+    isListOf(facts.tokenProblems, (one) => typeof one?.user === "string" && Number.isFinite(one.endsAt)) &&
     Object.values(settings ?? {}).every((value) => typeof value === "string") &&
     (leases === undefined || [leases?.used, leases?.max].every(Number.isFinite)) &&
     (backups === undefined || [backups?.succeededMs, backups?.attempts, backups?.everyMs].every(Number.isFinite)) &&
     [freeBytes ?? 0, ...NUMBERS.map((name) => facts[name])].every(Number.isFinite);
   return isValid ? { ...(facts as MemberFacts), freeBytes: freeBytes ?? null } : undefined;
+}
+
+/** An omitted list is valid. */
+function isListOf<T>(list: readonly T[] | undefined, isValid: (one: T | null) => boolean): boolean {
+  return list === undefined || (Array.isArray(list) && list.every(isValid));
 }
 
 const isJobFact = (one: Partial<JobFact> | null): boolean =>

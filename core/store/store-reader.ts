@@ -1,7 +1,7 @@
 /** Reads a store. Nothing here changes replicated state. */
 import { assert } from "../invariant.ts";
 import { parseAuthor } from "./author.ts";
-import type { Alarm, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
+import type { Alarm, KeyRange, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import { viewOfLease } from "./lease/lease-keys.ts";
 import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
@@ -172,6 +172,10 @@ export class StoreReader implements StoreView {
 
   watch(options: WatchOptions): Watcher {
     return this.state.hub.open(options);
+  }
+
+  watchedRanges(): Iterable<KeyRange> {
+    return this.state.hub.watchedRanges();
   }
 
   shedWatchers(): number {

@@ -4,7 +4,18 @@
  */
 import type { AuthView } from "./auth/auth-store.ts";
 import type { Author } from "./author.ts";
-import type { Alarm, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
+import type {
+  Alarm,
+  KeyRange,
+  KeyValue,
+  LeaseId,
+  RangeRequest,
+  RangeResult,
+  TxnRequest,
+  TxnResult,
+  CommandSession,
+  Outcome,
+} from "./command.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { LeaseLimitUse } from "./lease/lease-capacity.ts";
 import type { LeaseList } from "./lease/lease-list.ts";
@@ -105,6 +116,8 @@ export interface StoreView {
   /** Number of existing keys. */
   keyCount(): number;
   watch(options: WatchOptions): Watcher;
+  /** The ranges that clients watch on this member, without single keys. It checks no permission. */
+  watchedRanges?(): Iterable<KeyRange>;
   /** The watches on this member whose history is kept beyond the budget. */
   readonly resumable?: Set<Resumable>;
   /**

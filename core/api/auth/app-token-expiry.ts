@@ -1,13 +1,18 @@
-/** When the tokens of an app end. The incident report, the metrics and the log all warn of it. */
+/** Judges the tokens of an app by their end and their use. The incident report, the metrics and the log all warn of the result. */
+import { TOKEN_USES, type TokenProblem } from "../../replica/member-facts.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import { appUsersOf, serviceOfUser } from "./app-namespace.ts";
+import { isSustained } from "../usage/activity.ts";
+import { SENT_WITHIN_MS, type TokenUse, endOf, tokenUsesOf } from "../usage/token-use.ts";
+import { appUsersOf, isAppNamespace, serviceOfUser } from "./app-namespace.ts";
 import { hasOtherAppToken } from "./revoked-token-use.ts";
 import { readGenerations } from "./token-generations.ts";
 import { hasRevokedAppToken } from "./token-owners.ts";
 
 const DAY_MS = 86_400_000;
-/** The alert `QuorateAppTokenExpiresSoon` uses the same period. */
-const WARNING_MS = 30 * DAY_MS;
+/** A token is reported for this long before its expiry. */
+export const TOKEN_WARNING_MS = 30 * DAY_MS;
+/** An app or service is unused if it has sent no token for this long. */
+export const UNUSED_AFTER_MS = DAY_MS;
 const CHECK_EVERY_MS = 60_000;
 
 /** The end of the current token of an app, or of one of its services. */
@@ -17,27 +22,70 @@ export interface TokenExpiry {
   readonly expiresAt: number;
 }
 
-/** One entry for each user of the app that has a token. None if the store is not an app. */
-function readTokenExpiries(store: StoreView): TokenExpiry[] {
-  return appUsersOf(store.auth).flatMap((user) => {
-    const expiresAt = readGenerations(store, user).expiresAtMs;
-    return expiresAt === undefined ? [] : [{ service: serviceOfUser(user), expiresAt }];
-  });
-}
+/** Whether all current tokens of a user were revoked with those of the administrators who issued them. */
+const hasOnlyRevokedTokens = (store: StoreView, user: string): boolean => hasRevokedAppToken(store, user) && !hasOtherAppToken(store, user);
 
 /**
- * When the app, or the first of its services, is left without a token, in milliseconds since 1970.
- * @returns 0 if that has happened by a revocation of the administrator who issued it; undefined if the store has no such token
+ * When the first current token of the app or of its services expires, used or not, in milliseconds since 1970.
+ * @returns 0 if one of them has only revoked tokens; undefined if the store has no such token
  */
 export function readFirstTokenEnd(store: StoreView): number | undefined {
-  const isRevoked = appUsersOf(store.auth).some((user) => hasRevokedAppToken(store, user) && !hasOtherAppToken(store, user));
-  const times = isRevoked ? [0] : readTokenExpiries(store).map(({ expiresAt }) => expiresAt);
+  const times = appUsersOf(store.auth).flatMap((user) =>
+    hasOnlyRevokedTokens(store, user) ? 0 : (readGenerations(store, user).expiresAtMs ?? []),
+  );
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
-/** The tokens that have expired, or expire within 30 days. */
-export function findExpiringTokens(store: StoreView, nowMs: number): TokenExpiry[] {
-  return readTokenExpiries(store).filter(({ expiresAt }) => expiresAt - nowMs < WARNING_MS);
+/** The worst problem of each user of an app, by what this member has been sent. @param isUnused whether a user is known to be unused */
+export function findTokenProblems(store: StoreView, nowMs: number, isUnused: (user: string) => boolean = () => false): TokenProblem[] {
+  const uses = tokenUsesOf(store);
+  return worstOfEachUser([
+    ...(isAppNamespace(store.auth) ? uses.flatMap((use) => problemOfUse(use, nowMs) ?? []) : []),
+    ...appUsersOf(store.auth).flatMap((user): TokenProblem[] => {
+      const end = lastEndOf(store, user);
+      if (end === undefined || end.endsAt - nowMs >= TOKEN_WARNING_MS) return [];
+      // A token that has expired would have been refused, if anything needed it.
+      const hasExpired = end.cause === "expiry" && end.endsAt <= nowMs;
+      const isIdle = hasExpired || (!hasSentToken(uses, user, nowMs) && isUnused(user));
+      return [{ user, ...end, use: isIdle ? "unused" : "unknown" }];
+    }),
+  ]);
+}
+
+/** What a member tells the others: the problems of the users that it has seen, so that they do not take these for unused. */
+export function findSeenTokenProblems(store: StoreView, nowMs: number): TokenProblem[] {
+  if (tokenUsesOf(store).length === 0) return [];
+  return findTokenProblems(store, nowMs, () => true).filter(({ use }) => use !== "unused");
+}
+
+/** Keeps one problem of each user. @returns the worst first */
+export function worstOfEachUser(problems: readonly TokenProblem[]): TokenProblem[] {
+  const sorted = problems.toSorted(byUrgency);
+  return sorted.filter(({ user }, at) => sorted.findIndex((other) => other.user === user) === at);
+}
+
+/** Sorts problems, the worst first. */
+export const byUrgency = (a: TokenProblem, b: TokenProblem): number =>
+  TOKEN_USES.indexOf(a.use) - TOKEN_USES.indexOf(b.use) || a.endsAt - b.endsAt;
+
+const hasSentToken = (uses: readonly TokenUse[], user: string, nowMs: number): boolean =>
+  uses.some((use) => use.user === user && nowMs - use.sentMs < UNUSED_AFTER_MS);
+
+function problemOfUse(use: TokenUse, nowMs: number): TokenProblem | undefined {
+  const { user, refused, sentMs, isTemporary } = use;
+  if (nowMs - sentMs >= SENT_WITHIN_MS) return undefined;
+  const { atMs, cause } = endOf(use);
+  const end = { user, endsAt: Math.floor(atMs), cause, sentAt: Math.floor(sentMs) };
+  if (refused !== undefined) return { ...end, use: isSustained(refused, nowMs) ? "failing" : "refused" };
+  const endsSoon = atMs > nowMs && (cause === "rotation" || atMs - nowMs < TOKEN_WARNING_MS);
+  return endsSoon && !isTemporary ? { ...end, use: "sent" } : undefined;
+}
+
+/** When a user is left without a token; undefined if it has none that was meant to last. */
+function lastEndOf(store: StoreView, user: string): Pick<TokenProblem, "endsAt" | "cause"> | undefined {
+  if (hasOnlyRevokedTokens(store, user)) return { endsAt: 0, cause: "revocation" };
+  const { expiresAtMs = 0, lastExpiresAtMs = expiresAtMs } = readGenerations(store, user);
+  return lastExpiresAtMs === 0 ? undefined : { endsAt: lastExpiresAtMs, cause: "expiry" };
 }
 
 /** The tokens that a rotation has replaced, and whose overlap has not ended. */
@@ -54,12 +102,12 @@ interface LogServices {
   readonly onWarning?: ((message: string, details: Record<string, unknown>) => void) | undefined;
 }
 
-/** Logs each expiring token once a day, and again when it has expired. */
+/** Logs once a day that a token of an app that this member serves ends soon, and again when it is refused. */
 export class TokenExpiryLog {
   readonly #services: LogServices;
   #checkedAtMs = -Infinity;
-  /** When each warning that still applies was logged. */
-  #loggedAtMs = new Map<string, number>();
+  /** When each warning of the last day was logged. */
+  readonly #loggedAtMs = new Map<string, number>();
 
   constructor(services: LogServices) {
     this.#services = services;
@@ -69,17 +117,15 @@ export class TokenExpiryLog {
   check(): void {
     const { member, wallMs, onWarning } = this.#services;
     const nowMs = wallMs();
-    if (Math.abs(nowMs - this.#checkedAtMs) < CHECK_EVERY_MS) return;
+    if (Math.abs(nowMs - this.#checkedAtMs) < CHECK_EVERY_MS || tokenUsesOf(member.store).length === 0) return;
     this.#checkedAtMs = nowMs;
-    const before = this.#loggedAtMs;
-    this.#loggedAtMs = new Map();
-    for (const { service, expiresAt } of findExpiringTokens(member.store, nowMs)) {
-      const message = `the token of an app ${expiresAt <= nowMs ? "has expired" : "expires soon"}: run quorate app rotate`;
-      const id = JSON.stringify([message, service, expiresAt]);
-      const lastMs = before.get(id) ?? -Infinity;
-      const isDue = nowMs - lastMs >= DAY_MS;
-      this.#loggedAtMs.set(id, isDue ? nowMs : lastMs);
-      if (isDue) onWarning?.(message, { service, daysLeft: Math.max(0, Math.floor((expiresAt - nowMs) / DAY_MS)) });
+    for (const [id, atMs] of this.#loggedAtMs) if (nowMs - atMs >= DAY_MS) this.#loggedAtMs.delete(id);
+    for (const { user, endsAt } of findSeenTokenProblems(member.store, nowMs)) {
+      const message = `the token of an app ${endsAt <= nowMs ? "has ended" : "expires soon"}: run quorate doctor`;
+      const id = JSON.stringify([message, user]);
+      if (this.#loggedAtMs.has(id)) continue;
+      this.#loggedAtMs.set(id, nowMs);
+      onWarning?.(message, { service: serviceOfUser(user), daysLeft: Math.max(0, Math.floor((endsAt - nowMs) / DAY_MS)) });
     }
   }
 }

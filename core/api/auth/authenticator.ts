@@ -24,7 +24,6 @@ import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller
 import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-checks.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { RevocationMonitor } from "./revocation-monitor.ts";
-import { prepareRevocationCheck } from "./revoked-tokens.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
 import { readOwnerName } from "./token-owners.ts";
@@ -104,7 +103,7 @@ export class Authenticator {
     const revocations = new RevocationMonitor(() => options.member.store);
     this.#scoped = new ScopedTokenReader({
       key: () => options.member.store.auth.tokenKey,
-      prepareRevocationCheck: (token, user) => prepareRevocationCheck(options.member, token, user),
+      member: options.member,
       revocations,
       wallMs: options.wallMs,
       caughtUp: () => this.#caughtUp(),

@@ -1,23 +1,9 @@
-/**
- * Remembers whether anything still sends the tokens that were revoked with their owner's. It is kept in memory only, because a refused
- * request must not cause a write, and a program that is still running is refused again after a restart.
- */
+/** Tells whether anything still sends the tokens that were revoked with their owner's. */
 import type { StoreView } from "../../store/store-view.ts";
-import { APP_USER, appUsersOf, serviceOfUser } from "./app-namespace.ts";
+import { SENT_WITHIN_MS, tokenUsesOf } from "../usage/token-use.ts";
+import { APP_USER, appUsersOf } from "./app-namespace.ts";
 import { generationEndMs, readGenerations } from "./token-generations.ts";
-import { isOwnerRevoked, tagOf } from "./token-owners.ts";
-
-/** The store does not learn that a new token has been deployed, except that the refusals of the replaced one end. */
-const RECENT_MS = 10 * 60_000;
-
-/** The time of the last refusal, by tag followed by user. */
-const refusals = new WeakMap<StoreView, Map<string, number>>();
-
-/** Records a request with a genuine token whose owner is revoked. Ignores the tokens of other users than an app's. */
-export function noteRefusal(store: StoreView, id: string, user: string, wallMs: number): void {
-  if (user !== APP_USER && serviceOfUser(user) === undefined) return;
-  refusals.set(store, (refusals.get(store) ?? new Map<string, number>()).set(tagOf(id) + user, wallMs));
-}
+import { isOwnerRevoked } from "./token-owners.ts";
 
 const ownerTagsOf = (store: StoreView, user: string): readonly string[] => readGenerations(store, user).ownerTags ?? [];
 
@@ -31,12 +17,10 @@ function replacedTagsOf(store: StoreView, user: string, wallMs: number): readonl
 export const hasRevokedReplacedToken = (store: StoreView, user: string, wallMs: number): boolean =>
   replacedTagsOf(store, user, wallMs).some((tag) => isOwnerRevoked(store, tag));
 
-/** Whether this member has refused a current token of the user, or recently a replaced one. */
+/** Whether this member has recently refused a token of the user that was revoked with its owner's. */
 export function hasRefusedAppToken(store: StoreView, user: string, wallMs: number): boolean {
-  const refused = refusals.get(store);
-  if (refused === undefined) return false;
-  const isRecent = (tag: string): boolean => wallMs - (refused.get(tag + user) ?? -Infinity) < RECENT_MS;
-  return ownerTagsOf(store, user).some((tag) => refused.has(tag + user)) || replacedTagsOf(store, user, wallMs).some(isRecent);
+  const refused = tokenUsesOf(store).filter((use) => use.user === user && use.refused !== undefined);
+  return refused.some(({ id, sentMs }) => wallMs - sentMs < SENT_WITHIN_MS && isOwnerRevoked(store, id));
 }
 
 /** How `MemberFacts.refusedApps` names an app, or one of its services. */
@@ -44,7 +28,7 @@ export const refusedName = (namespace: string, user: string): string => (user ==
 
 /** The entries of `MemberFacts.refusedApps` for one namespace. */
 export function refusedNames(store: StoreView, namespace: string, wallMs: number): string[] {
-  if (!refusals.has(store)) return [];
+  if (tokenUsesOf(store).every(({ refused }) => refused === undefined)) return [];
   return appUsersOf(store.auth).flatMap((user) => (hasRefusedAppToken(store, user, wallMs) ? refusedName(namespace, user) : []));
 }
 

@@ -5,14 +5,14 @@ import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { createdAt, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session/session.ts";
-import type { CommandBody, KeyRange } from "../../store/command.ts";
+import type { CommandBody, KeyRange, RangeRequest } from "../../store/command.ts";
 import { keysToCheck } from "../../store/lease/lease-keys.ts";
 import { REVOCATION_LIST, checkKeepsRevocations, countRevocations } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
+import { type AppToken, recordTokenUse } from "../usage/token-use.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import type { Caller } from "./caller.ts";
 import { generationEndMs, readGenerations } from "./token-generations.ts";
-import { noteRefusal } from "./revoked-token-use.ts";
 import { isOwnerRevoked } from "./token-owners.ts";
 
 /** Tolerated clock skew between members. */
@@ -73,22 +73,31 @@ export function isRevoked(store: StoreView, token: TokenRef): boolean {
   return lineageOf(token).some((one) => countRevocations(store, oneKey(keyOf(one))) > 0);
 }
 
-/** Returns a check whether a token was revoked or has ended by rotation. It runs several times in every request. */
-export function prepareRevocationCheck(member: { readonly store: StoreView }, token: TokenRef, user: string): (wallMs: number) => boolean {
+/**
+ * Returns a check whether a token was revoked or has ended by rotation. It runs several times in every request.
+ * @param ofApp if set, each check counts as a use of this token
+ */
+export function prepareRevocationCheck(
+  member: { readonly store: StoreView },
+  token: TokenRef,
+  user: string,
+  ofApp?: AppToken,
+): (wallMs: number) => boolean {
   const { id } = token;
-  const requests = lineageOf(token).map((one) => readOf(oneKey(keyOf(one)), { countOnly: true }));
+  const [ofIssued, ...ofDerived] = lineageOf(token).map((one) => readOf(oneKey(keyOf(one)), { countOnly: true }));
   const generation = parseGeneration(id);
-  let [readAt, endMs, hasLostOwner] = [-1, Infinity, false];
+  let [readAt, issuedEndMs, isDerivedListed] = [-1, Infinity, false];
   return (wallMs) => {
     const { store } = member;
     if (readAt !== store.revision) {
-      hasLostOwner = isOwnerRevoked(store, id);
-      const isListed = requests.some((request) => store.range(request).count > 0);
-      endMs = hasLostOwner || isListed ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+      const isListed = (request: RangeRequest): boolean => store.range(request).count > 0;
+      const isIssuedRevoked = isOwnerRevoked(store, id) || isListed(ofIssued!);
+      issuedEndMs = isIssuedRevoked ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+      isDerivedListed = ofDerived.some(isListed);
       readAt = store.revision;
     }
-    if (hasLostOwner) noteRefusal(store, id, user, wallMs);
-    return wallMs >= endMs;
+    if (ofApp !== undefined) recordTokenUse(store, ofApp, issuedEndMs, wallMs);
+    return isDerivedListed || wallMs >= issuedEndMs;
   };
 }
 

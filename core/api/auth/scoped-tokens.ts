@@ -3,13 +3,15 @@
  * What the token allows is checked for every request.
  */
 import type { TokenKey } from "../../store/auth/auth-change.ts";
+import type { StoreView } from "../../store/store-view.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { derivationOf, isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
+import { appTokenOf } from "./app-token.ts";
 import { type Caller, formatPermissionsKey } from "./caller.ts";
 import type { RevocationMonitor } from "./revocation-monitor.ts";
-import type { TokenRef } from "./revoked-tokens.ts";
+import { type TokenRef, prepareRevocationCheck } from "./revoked-tokens.ts";
 
 interface VerifiedToken {
   readonly user: string;
@@ -41,8 +43,7 @@ export function scopedTokenIn(request: Credentials): string | undefined {
 export interface ScopedTokenReaderOptions {
   /** Returns the current signing key. */
   readonly key: () => TokenKey | null;
-  /** Returns a function that tells whether the token was revoked. */
-  readonly prepareRevocationCheck: (token: TokenRef, user: string) => (wallMs: number) => boolean;
+  readonly member: { readonly store: StoreView };
   readonly revocations: RevocationMonitor;
   readonly wallMs: () => number;
   /** Resolves when this member has applied everything committed so far, which may include a new key from another member. */
@@ -78,7 +79,8 @@ export class ScopedTokenReader {
     // By ID, because restoring a snapshot replaces the object.
     const isCurrent = (): boolean => {
       const nowMs = wallMs();
-      return key.id === this.#key()?.id && scope.isInTime(nowMs) && !isRevoked(nowMs);
+      // The revocation check comes before that of the time, because it also records the use of a token that has expired.
+      return key.id === this.#key()?.id && !isRevoked(nowMs) && scope.isInTime(nowMs);
     };
     if (!isCurrent() || (scope.isForOneRequest && !scope.allowsAct(request.act))) return { user: null, tokenId: id };
     return { user, scope, isCurrent, tokenId: id, derivation, permissionsKey, onRevoked: revocations.of(ref, user) };
@@ -100,7 +102,9 @@ export class ScopedTokenReader {
     const derivation = (await derivationOf(token)) || undefined;
     const ref = { id, derivation, kid: key.id };
     const permissionsKey = formatPermissionsKey({ user, tokenId: id, derivation, scope });
-    const known = { user, ref, scope, key, permissionsKey, isRevoked: this.#options.prepareRevocationCheck(ref, user) };
+    const { member } = this.#options;
+    const isRevoked = prepareRevocationCheck(member, ref, user, appTokenOf(member.store, verified.root));
+    const known = { user, ref, scope, key, permissionsKey, isRevoked };
     this.#cache.set(token, known, token.length + permissionsKey.length + scope.bytes + CHECK_BYTES * verified.restrictions.length);
     this.#byRequest.set(request, known);
   }

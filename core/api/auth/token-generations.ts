@@ -26,6 +26,8 @@ export interface Generations {
   readonly deadlines: readonly { readonly below: number; readonly atMs: number; readonly ownerTags?: readonly string[] }[];
   /** The earliest expiry among the current tokens that an administrator has issued for the user. Any of them may be in use. */
   readonly expiresAtMs?: number;
+  /** The latest expiry among them, without temporary ones; 0 if there are only such. Releases before 0.9 omit it. */
+  readonly lastExpiresAtMs?: number;
   /** The tags of those administrators: see token-owners.ts. A revoked tag stays until the next token is issued. */
   readonly ownerTags?: readonly string[];
   /** Only in the records of token-owners.ts. */

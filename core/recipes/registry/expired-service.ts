@@ -1,4 +1,4 @@
-/** Expired instances, and the rule for a service that is down. The server, the command line and the console share both. */
+/** Expired instances, and why a service cannot take requests. The server, the command line and the console share both. */
 import { type Instance, isUsable } from "./services.ts";
 
 /** An instance whose TTL has ended. */
@@ -12,6 +12,8 @@ export interface ExpiredInstance {
   readonly output?: string | undefined;
   /** Set if an operator had taken it out of traffic. */
   readonly inMaintenance?: boolean | undefined;
+  /** Set if its end is no failure: it was draining, or it was an announcement that has reached its TTL. */
+  readonly expected?: boolean | undefined;
   readonly incarnation: number;
   /** In milliseconds since 1970. */
   readonly expiredAt: number;
@@ -28,21 +30,34 @@ export interface ExpiredService {
   readonly omitted: number;
 }
 
-/** Why a service cannot take requests. `draining` stands for everything that an operator or the instances do on purpose. */
-export type DownCause = "expired" | "critical" | "draining";
+/** Why a service cannot take requests. `draining` stands for everything that keeps registered instances out of traffic on purpose. */
+export const DOWN_CAUSES = ["expired", "critical", "draining", "removed"] as const;
+/** One of `DOWN_CAUSES`. */
+export type DownCause = (typeof DOWN_CAUSES)[number];
+
+/** For this long, an expired instance is a warning if its service has no other one, and is shown if it has. */
+export const REMEMBERED_MS = 3_600_000;
+
+/** The expired instances that are worth a warning although nobody asks for their service. */
+export function recentLosses(instances: readonly ExpiredInstance[], nowMs: number): ExpiredInstance[] {
+  return instances.filter(({ expected, inMaintenance, expiredAt }) => {
+    const isFailure = expected !== true && inMaintenance !== true;
+    return isFailure && nowMs - expiredAt < REMEMBERED_MS;
+  });
+}
 
 /**
- * Judges a service.
+ * Tells why a service cannot take requests.
  * @param registered its instances
- * @param lost its expired instances, if it has had no usable one since
- * @returns undefined if it can take requests, or all its instances were removed
+ * @param lost the expired instances that count
+ * @returns undefined if it can take requests, or has no instance of either kind
  */
 export function downCauseOf(
   registered: readonly Pick<Instance, "status" | "weight">[],
   lost: readonly ExpiredInstance[] = [],
-): DownCause | undefined {
+): Exclude<DownCause, "removed"> | undefined {
   if (registered.some(isUsable)) return undefined;
   if (registered.some(({ status }) => status === "critical")) return "critical";
-  if (lost.some(({ inMaintenance }) => inMaintenance !== true)) return "expired";
-  return registered.length + lost.length === 0 ? undefined : "draining";
+  if (lost.length > 0) return "expired";
+  return registered.length === 0 ? undefined : "draining";
 }

@@ -126,7 +126,7 @@ export interface EntryKey extends KeyValue {
   readonly entry?: Entry | undefined;
 }
 
-function isEntrySegment(segment: string): boolean {
+export function isEntrySegment(segment: string): boolean {
   return segment !== LEFT && segment !== "" && !segment.includes("/");
 }
 

@@ -318,6 +318,9 @@ export function matchesFilter({ status, tag, zone }: ServiceFilter, one: Instanc
   );
 }
 
+/** @internal The stored field that is true if nothing renews an instance. Lists omit it. */
+export const ANNOUNCED = "isAnnounced";
+
 const isText = (value: unknown): boolean => typeof value === "string";
 
 /** Other programs can write instances too, with any types. */
@@ -335,7 +338,7 @@ const TYPE_CHECKS: Readonly<Record<string, (value: unknown) => boolean>> = {
 export function instanceOf({ id, value, revision, incarnation }: Entry): Instance | undefined {
   try {
     const fields = Object.entries(userFields(value)).filter(
-      ([name, field]) => !Object.hasOwn(TYPE_CHECKS, name) || TYPE_CHECKS[name]!(field),
+      ([name, field]) => name !== ANNOUNCED && (!Object.hasOwn(TYPE_CHECKS, name) || TYPE_CHECKS[name]!(field)),
     );
     const instance = checkService(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
     const url = instance.url ?? urlInAddress(instance.address, instance.port);

@@ -83,6 +83,11 @@ export class RangeIndex<T extends object> {
     return chain(this.#keys.values(), this.#prefixes.values(), this.#others.items());
   }
 
+  /** The items of all ranges that are more than a single key. */
+  wideItems(): Iterable<T> {
+    return chain(this.#prefixes.values(), this.#others.items());
+  }
+
   /** Checks that a search tries the lengths of all prefixes. O(n). @throws InvariantError */
   check(): void {
     const counts = new Map<number, number>();

@@ -164,6 +164,15 @@ export class WatchHub {
     };
   }
 
+  /** See `StoreView.watchedRanges`. */
+  *watchedRanges(): Generator<KeyRange, void, void> {
+    for (const first of this.#ranges.wideItems()) {
+      let group: WatchGroup<HubWatcher> | null = first;
+      while (group !== null && !group.watchers.some(({ isCounted }) => isCounted)) group = group.sibling;
+      if (group !== null) yield group;
+    }
+  }
+
   // ---- called by the state machine
 
   /** Queues the events of a revision, or begins to. Must be called once for each revision, in order, right after it was committed. */

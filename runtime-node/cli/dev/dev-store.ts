@@ -116,6 +116,7 @@ async function createApp({ urls, failed, drain }: RunningServer, password: strin
 /** Keeps the token of the last session. A job runs with the token that has declared it, so a new one changes every job. */
 async function appToken(namespace: Cluster): Promise<string> {
   const saved = parseEnv(readIfExists(DEV_ENV_FILE))["QUORATE_TOKEN"] ?? "";
-  const isKept = (await isCurrent(namespace, WHOLE_APP, saved)) && Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
+  const isKept =
+    (await isCurrent(namespace, WHOLE_APP, saved, Infinity)) && Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
   return isKept ? saved : issueToken(namespace, WHOLE_APP, { ttl: "365d" });
 }

@@ -189,53 +189,77 @@ groups:
           summary: Most attempts to push messages fail
           description: Messages wait for their retries. GET /v1/targets shows the last error of each target.
           runbook: A job has stopped or keeps failing
+      # The following rules keep the name of the job, queue, service or user, so that each notifies by itself and can be silenced alone.
       - alert: QuorateJobProblem
-        expr: max by (job, release, namespace, exported_namespace, kind) (quorate_job_problems{job="quorate"}) > 0
+        expr: max by (job, release, namespace, exported_namespace, kind, name) (quorate_job_failing{job="quorate"}) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A {{ $labels.kind }} has stopped or keeps failing"
-          description: Run quorate doctor for its name and the cause.
+          summary: "The {{ $labels.kind }} {{ $labels.name }} in {{ or $labels.exported_namespace $labels.namespace }} has stopped or keeps failing"
+          description: Run quorate doctor for the cause.
           runbook: A job has stopped or keeps failing
       - alert: QuorateDeadLetters
-        expr: max by (job, release, namespace, exported_namespace) (quorate_dead_letters{job="quorate"}) > 0
+        expr: max by (job, release, namespace, exported_namespace, name) (quorate_queue_dead_letters{job="quorate"}) > 0
         labels: { severity: warning }
         annotations:
-          summary: "Dead letters: {{ $value }}"
+          summary: "Dead letters of the queue {{ $labels.name }} in {{ or $labels.exported_namespace $labels.namespace }}: {{ $value }}"
           description: They are not delivered again until you retry them. The console's overview leads to their errors.
           runbook: A job has stopped or keeps failing
       - alert: QuorateServiceDown
-        expr: |
-          max by (job, release, namespace, exported_namespace) (sum without (cause) (quorate_services_down{job="quorate", cause!="draining"})) > 0
+        expr: max by (job, release, namespace, exported_namespace, name) (quorate_service_outage{job="quorate"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "Services that are down: {{ $value }}"
-          description: All their instances have expired or are critical, so requests for them fail. quorate doctor names them.
+          summary: "The service {{ $labels.name }} in {{ or $labels.exported_namespace $labels.namespace }} is down"
+          description: Callers keep asking for it, and it has no usable instance. Run quorate doctor for the cause.
           runbook: A service is down
-      - alert: QuorateServiceOutOfTraffic
-        expr: max by (job, release, namespace, exported_namespace) (quorate_services_down{job="quorate", cause="draining"}) > 0
+      # A member that gets no requests for a service does not know that another one does.
+      - alert: QuorateServiceUnusable
+        expr: |
+          max by (job, release, namespace, exported_namespace, name) (quorate_service_unusable{job="quorate", cause!="draining"}) > 0
+            unless on (job, release, namespace, exported_namespace, name) quorate_service_outage{job="quorate"}
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Services that are out of traffic: {{ $value }}"
-          description: All their instances are draining, in maintenance or have weight 0. quorate doctor names them.
+          summary: "All instances of the service {{ $labels.name }} in {{ or $labels.exported_namespace $labels.namespace }} have expired or are critical"
+          description: No caller is known to ask for it. If they have expired, this warning ends after an hour.
           runbook: A service is down
-      - alert: QuorateAppTokenExpiresSoon
+      - alert: QuorateServiceOutOfTraffic
         expr: |
-          min by (job, release, namespace, exported_namespace) (quorate_app_token_expiry_timestamp_seconds{job="quorate"}) - time()
-            < 30 * 86400 >= 86400
+          max by (job, release, namespace, exported_namespace, name) (quorate_service_unusable{job="quorate", cause="draining"}) > 0
+            unless on (job, release, namespace, exported_namespace, name) quorate_service_outage{job="quorate"}
+        for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "A token of an app expires in {{ $value | humanizeDuration }}"
-          description: quorate doctor names it. Rotate it, and deploy the new one.
+          summary: "The service {{ $labels.name }} in {{ or $labels.exported_namespace $labels.namespace }} is out of traffic"
+          description: All its instances are draining, in maintenance or have weight 0. No caller is known to ask for it.
+          runbook: A service is down
+      # `for` leaves time to deploy the new token after a rotation.
+      - alert: QuorateAppTokenExpiresSoon
+        expr: min by (job, release, namespace, exported_namespace, user) (quorate_app_token_end_timestamp_seconds{job="quorate", use!="failing"})
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "A token that {{ $labels.user }} in {{ or $labels.exported_namespace $labels.namespace }} may need ends soon, or has ended"
+          description: Run quorate doctor for the time and the remedy.
           runbook: The token of an app expires
       - alert: QuorateAppTokenExpiring
-        expr: min by (job, release, namespace, exported_namespace) (quorate_app_token_expiry_timestamp_seconds{job="quorate"}) - time() < 86400
+        expr: |
+          min by (job, release, namespace, exported_namespace, user) (quorate_app_token_end_timestamp_seconds{job="quorate", use="sent"}) - time()
+            < 6 * 3600
+        for: 1h
         labels: { severity: critical }
         annotations:
-          summary: A token of an app has expired, was revoked, or expires within a day
-          description: The store refuses the app's requests from then on. quorate doctor names the token. Rotate it, and deploy the new one.
+          summary: "A token that {{ $labels.user }} in {{ or $labels.exported_namespace $labels.namespace }} is still sending ends in {{ $value | humanizeDuration }}"
+          description: The store refuses its requests from then on. Run quorate doctor for the remedy.
+          runbook: The token of an app expires
+      - alert: QuorateAppTokenRefused
+        expr: group by (job, release, namespace, exported_namespace, user) (quorate_app_token_end_timestamp_seconds{job="quorate", use="failing"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.user }} in {{ or $labels.exported_namespace $labels.namespace }} keeps sending a token that has ended"
+          description: The store refuses these requests. Run quorate doctor for the remedy.
           runbook: The token of an app expires
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_timestamp_seconds{job="quorate"} - time() < 14 * 86400 >= 86400

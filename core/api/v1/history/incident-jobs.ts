@@ -17,6 +17,7 @@ import { countFailures, failuresOut } from "../jobs/count-failures.ts";
 import { type DeadLetters, findDeadLetters } from "../jobs/failure-scans.ts";
 import { findJobProblems, onePerJob } from "../jobs/find-problems.ts";
 import type { JobKind, JobProblem } from "../jobs/job-problems.ts";
+import type { PeerFacts } from "../jobs/service-problems.ts";
 import { type Listed, listed } from "./incident-work.ts";
 
 export const jobOut = z.object({
@@ -50,7 +51,12 @@ const KEY_OF: Readonly<Record<JobKind, (name: string) => Bytes>> = {
  * Lists the problems of the jobs that the caller may read. Those of other namespaces are only counted, because they have their own users.
  * @param leader the facts of the leader, if it has responded
  */
-export async function reportJobs(services: V1Services, caller: Caller, leader: MemberFacts | undefined): Promise<JobsReport> {
+export async function reportJobs(
+  services: V1Services,
+  caller: Caller,
+  leader: MemberFacts | undefined,
+  peers: PeerFacts = [],
+): Promise<JobsReport> {
   const { auth } = services.member.store;
   const ofLeader = (store: V1Services): JobProblem[] | undefined =>
     leader?.jobProblems?.flatMap(({ namespace, job, ...rest }) =>
@@ -67,10 +73,10 @@ export async function reportJobs(services: V1Services, caller: Caller, leader: M
   const namespaceJobs = [];
   const namespaceFailures = [];
   for (const store of services.namespaceServices()) {
-    const found = { namespace: store.namespace!, ...(await countFailures(store, ofLeader(store))) };
+    const found = { namespace: store.namespace!, ...(await countFailures(store, peers, ofLeader(store))) };
     if (found.jobs > 0) namespaceJobs.push({ namespace: found.namespace, count: found.jobs });
-    const { deadLetters, criticalServices, downServices = 0, drainedServices = 0 } = found;
-    const count = found.jobs + deadLetters + criticalServices + downServices + drainedServices;
+    const { deadLetters, criticalServices, downServices = 0, expiredServices = 0, drainedServices = 0 } = found;
+    const count = found.jobs + deadLetters + criticalServices + downServices + expiredServices + drainedServices;
     if (count > 0 || found.revokedToken) namespaceFailures.push(found);
   }
   return { ...own, namespaceFailures, ...(namespaceJobs.length > 0 && { namespaceJobs }) };

@@ -146,12 +146,12 @@ test("in a namespace, only the cluster's alarm CORRUPT advises replacing a membe
 });
 
 test.each([
-  [79, 100, "ok", "Everything works"],
-  [80, 100, "warning", "Everything works"],
+  [79, 100, "ok", "accepts all requests"],
+  [80, 100, "warning", "accepts all requests"],
   [90, 100, "bad", "keys without a TTL work"],
   [100, 100, "bad", "locks and sessions are refused"],
   [1, 2, "bad", "keys without a TTL work"],
-  [0, 0, "ok", "Everything works"],
+  [0, 0, "ok", "accepts all requests"],
 ])("a namespace that uses %i of its %i leases is %s", (used, max, state, works) => {
   const report = incidentReport(facts({ namespaceLeases: [{ namespace: "shop", used, max }] }));
   expect(report).toMatchObject({ state, works: expect.stringContaining(works) });

@@ -44,7 +44,7 @@ export interface SeenNamespaceAlarm extends Alarm {
 }
 
 export interface IncidentReport {
-  /** `warning`: everything works, but another failure may cause an outage. */
+  /** `warning`: the store works, but another failure may cause an outage. */
   readonly state: "ok" | "warning" | "bad";
   readonly summary: string;
   /** In milliseconds since 1970; undefined if it is unknown or nothing is wrong. */
@@ -94,7 +94,7 @@ export const memberOut = z.object({
 });
 export type SeenMember = Readonly<z.infer<typeof memberOut>>;
 
-const ALL_WORKS = "Everything works.";
+const ALL_WORKS = "The store accepts all requests.";
 const LOCAL_READS =
   "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
 const WORKS_WHEN_FULL = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";

@@ -25,7 +25,9 @@ import { WaitQueueHistory, participantKey } from "./lock-history.ts";
 import { writtenAt } from "./revisions.ts";
 import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
-import { type DownService, areRecordsFull, findDownServices, instancesUnder } from "../jobs/service-scans.ts";
+import { RECORDS_MAX } from "../jobs/expiry-records.ts";
+import { type DownService, type PeerFacts, findServiceProblems } from "../jobs/service-problems.ts";
+import { instancesUnder } from "../jobs/service-scans.ts";
 
 /** A client is reported after this long without progress. */
 const STALLED_MS = 60_000;
@@ -85,6 +87,10 @@ type Examined = StalledConsumer["kind"] | "services";
 
 export interface Work {
   readonly down: Listed<Omit<DownService, "segment">>;
+  /** Number of those that callers ask for. */
+  readonly downCount: number;
+  /** Names that callers keep asking for, and that are not known to have been a service. Absent if there are none. */
+  readonly unknownServices?: Listed<string>;
   /** The kinds that were not examined completely. Absent if all were. */
   readonly incomplete?: readonly Examined[];
   readonly failing: Listed<FailingInstance>;
@@ -95,14 +101,16 @@ export interface Work {
 /** Each scan holds all instances in memory, and an incident brings many requests. */
 const CONCURRENT_SCANS = 2;
 
-export function workOf(services: V1Services, caller: Caller, signal?: AbortSignal): Promise<Work> {
+export function workOf(services: V1Services, caller: Caller, signal?: AbortSignal, peers: PeerFacts = []): Promise<Work> {
   const find = async (): Promise<Work> => {
     signal?.throwIfAborted();
     const scan = new Scan(services, caller);
     const [failing, held, still] = [await scan.failing(), await scan.held(), await scan.still()];
-    const [down, incomplete] = [await scan.down(), [...scan.incomplete]];
+    const [{ down, unknown }, incomplete] = [await scan.down(peers), [...scan.incomplete]];
     return {
       down: listed(down),
+      downCount: down.filter(({ asked }) => asked).length,
+      ...(unknown.length > 0 && { unknownServices: listed(unknown) }),
       failing: listed(failing),
       held: listed(held),
       still: listed(still),
@@ -133,10 +141,13 @@ class Scan {
     this.#nowMs = services.host.clockMs();
   }
 
-  async down(): Promise<readonly Omit<DownService, "segment">[]> {
-    const all = await findDownServices(this.#services);
-    if (areRecordsFull(this.#services)) this.incomplete.add("services");
-    return all.flatMap(({ segment, ...service }) => (this.#mayRead(instancesUnder(segment)) ? [service] : []));
+  async down(peers: PeerFacts): Promise<{ readonly down: readonly Omit<DownService, "segment">[]; readonly unknown: readonly string[] }> {
+    const { down, unknown } = await findServiceProblems(this.#services, peers);
+    if (down.filter(({ expired }) => expired.length > 0).length >= RECORDS_MAX) this.incomplete.add("services");
+    return {
+      down: down.flatMap(({ segment, ...service }) => (this.#mayRead(instancesUnder(segment)) ? [service] : [])),
+      unknown: unknown.filter((segment) => this.#mayRead(instancesUnder(segment))).map(nameOfSegment),
+    };
   }
 
   async failing(): Promise<readonly FailingInstance[]> {

@@ -7,14 +7,15 @@ import { type Caller, nameOf } from "../../auth/caller.ts";
 import { alarmedSince } from "./cluster-event-log.ts";
 import { flagParam } from "../framework/fields.ts";
 import { type IncidentInput, incidentReport, memberOut } from "./incident-report.ts";
-import { expiringAppOut, reportApps, revokedAppOut } from "./incident-apps.ts";
+import { expiringAppOut, reportApps, revokedAppOut, rotatedAppOut } from "./incident-apps.ts";
 import { jobOut, namespaceFailuresOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
+import { withOutages } from "./incident-outages.ts";
 import { LISTED_MAX, NAMES_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { RECORDS_MAX } from "../jobs/expiry-records.ts";
-import { downServiceOut } from "../jobs/service-scans.ts";
+import { downServiceOut } from "../jobs/service-problems.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
 const sinceOut = z.int().optional();
@@ -90,14 +91,18 @@ const incident = operation("GET", "/v1/incident", () => ({
     "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({
     brief: flagParam.describe(
-      "Leave out `down`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps` and `revokedApps`.",
+      "Judge only the cluster, and leave out `down`, `downCount`, `unknownServices`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps` and `revokedApps`.",
     ),
   }),
   replies: {
     200: {
       description: "The state of the cluster, as this member sees it.",
       schema: z.object({
-        state: z.enum(["ok", "warning", "bad"]).describe("`warning`: everything works, but another failure may cause an outage."),
+        state: z
+          .enum(["ok", "warning", "bad"])
+          .describe(
+            "`warning`: another failure may cause an outage. `bad` includes services that are down and tokens that keep being refused.",
+          ),
         summary: z.string(),
         since: sinceOut.describe("In milliseconds since 1970."),
         works: z.string(),
@@ -110,7 +115,11 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(alarmOut.extend({ namespace: z.string().optional().describe("Only administrators see it."), since: sinceOut }))
           .optional()
           .describe("In the report of the default store: the alarms of namespaces, if there are any."),
-        down: listOf(downServiceOut).optional().describe("Services without a usable instance."),
+        down: listOf(downServiceOut).optional().describe("Services without a usable instance, first those that callers ask for."),
+        downCount: z.int().optional().describe("How many of them callers ask for."),
+        unknownServices: listOf(z.string())
+          .optional()
+          .describe("Names that callers keep asking for, and that are not known to have had an instance, if there are any."),
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
         held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
         still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
@@ -138,9 +147,12 @@ const incident = operation("GET", "/v1/incident", () => ({
           .describe(
             "Apps whose current token, one within its overlap, or the token that declared one of their jobs, was revoked with those of the administrator who issued it.",
           ),
-        expiringApps: z.array(expiringAppOut).optional().describe("Apps with a token that has expired or expires within 30 days."),
-        rotatedApps: z
+        expiringApps: z
           .array(expiringAppOut)
+          .optional()
+          .describe("Apps with a token that has ended, is replaced, or expires within 30 days. Each app or service is listed once."),
+        rotatedApps: z
+          .array(rotatedAppOut)
           .optional()
           .describe("Apps whose tokens from before a rotation are still valid, and until when."),
         upgradeHoldEndsAt: z
@@ -182,23 +194,22 @@ const incident = operation("GET", "/v1/incident", () => ({
       nowMs: services.wallMs(),
     });
     const asked = services.factsOf === undefined ? [] : report.members.filter(({ reachable }) => reachable);
+    const peers = members.filter(({ id }) => id !== member.memberId).map(({ id }) => reported.get(id));
+    const findings = brief
+      ? undefined
+      : {
+          ...(await workOf(services, caller, signal, peers)),
+          ...(await reportJobs(services, caller, leader, peers)),
+          ...(await reportApps(services, caller, peers)),
+        };
     return json(200, {
       ...report,
+      ...(findings && withOutages(report, findings)),
       namespace,
       namespaceExists: services.namespaceExists?.(),
       alarms: member.store.effectiveAlarms().map(({ memberId, alarm }) => ({ member: memberId, alarm })),
       ...(others.length === 0 ? {} : { namespaceAlarms: others.map(({ memberId, ...rest }) => ({ member: memberId, ...rest })) }),
-      ...(brief
-        ? {}
-        : {
-            ...(await workOf(services, caller, signal)),
-            ...(await reportJobs(services, caller, leader)),
-            ...(await reportApps(
-              services,
-              caller,
-              members.filter(({ id }) => id !== member.memberId).map(({ id }) => reported.get(id)),
-            )),
-          }),
+      ...findings,
       upgradeHoldEndsAt: member.status().upgradeHoldEndsAt,
       unchecked: asked.filter(({ id }) => reported.get(id)?.settings === undefined).map(({ name }) => name),
       seenBy: member.memberId,

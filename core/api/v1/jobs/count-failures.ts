@@ -9,15 +9,16 @@ import type { V1Services } from "../framework/services.ts";
 import { countCriticalServices, countDeadLetters, findDeadLetters } from "./failure-scans.ts";
 import { findJobProblems, onePerJob } from "./find-problems.ts";
 import type { JobProblem } from "./job-problems.ts";
-import { countDownServices } from "./service-scans.ts";
+import { type PeerFacts, countByCause, findServiceProblems } from "./service-problems.ts";
 
 /** The schema of `Failures`. */
 export const failuresOut = z.object({
   jobs: z.int().describe("Jobs that have stopped or keep failing."),
   deadLetters: z.int(),
   criticalServices: z.int().describe("Services with a critical instance."),
-  downServices: z.int().optional().describe("Services whose instances have all expired or are critical, if there are any."),
-  drainedServices: z.int().optional().describe("Services whose instances are all out of traffic, if there are any."),
+  downServices: z.int().optional().describe("Services without a usable instance that callers ask for, if there are any."),
+  expiredServices: z.int().optional().describe("Other services whose instances have all expired within an hour, if there are any."),
+  drainedServices: z.int().optional().describe("Other services whose instances are all out of traffic, if there are any."),
   onlyDefinedJobs: z.boolean().describe("Whether all these jobs and dead letters belong to `defineJobs`."),
   revokedToken: z.boolean().describe("Whether it is an app whose token was revoked with those of the administrator who issued it."),
 });
@@ -25,15 +26,18 @@ export const failuresOut = z.object({
 export type Failures = Readonly<z.infer<typeof failuresOut>>;
 
 /** Reads the member's own store. @param ofLeader see `findJobProblems` */
-export async function countFailures(services: V1Services, ofLeader?: readonly JobProblem[]): Promise<Failures> {
+export async function countFailures(services: V1Services, peers: PeerFacts, ofLeader?: readonly JobProblem[]): Promise<Failures> {
   const { store } = services.member;
   const jobs = onePerJob(await findJobProblems(services, ofLeader));
-  const { expired, critical, draining } = await countDownServices(services);
+  const { down } = await findServiceProblems(services, peers);
+  const downServices = down.filter(({ asked }) => asked).length;
+  const { expired, draining } = countByCause(down.filter(({ asked }) => !asked));
   return {
     jobs: jobs.length,
     deadLetters: await countDeadLetters(services),
     criticalServices: await countCriticalServices(services),
-    ...(expired + critical > 0 && { downServices: expired + critical }),
+    ...(downServices > 0 && { downServices }),
+    ...(expired > 0 && { expiredServices: expired }),
     ...(draining > 0 && { drainedServices: draining }),
     onlyDefinedJobs: [...jobs, ...(await findDeadLetters(services))].every(
       ({ queue }) => queue !== undefined && targetIn(queue, store.range(readOf(targetKeys(queue))).kvs)?.settings.protocol === "jobs",

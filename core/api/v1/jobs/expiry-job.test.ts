@@ -1,9 +1,9 @@
-/** Services whose instances have expired are reported until they return or are removed. */
+/** Services whose instances have expired are remembered until they return or are removed. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { DownService, Incident } from "../../../../client/diagnosis/incident.ts";
 import { TestStore } from "../../../../testing/test-store.ts";
-import type { ExpiredService } from "../../../recipes/registry/expired-service.ts";
-import { EXPIRED_MAX, RECORDS_MAX, REMEMBERED_MS } from "./expiry-records.ts";
+import { type ExpiredService, REMEMBERED_MS } from "../../../recipes/registry/expired-service.ts";
+import { EXPIRED_MAX, RECORDS_MAX } from "./expiry-records.ts";
 
 const TTL_MS = 10_000;
 const RECORDS = "/quorate/expired-services/";
@@ -32,12 +32,11 @@ const causes = async (): Promise<string[]> => (await down()).map(({ service, cau
 const expired = async (): Promise<ExpiredService[]> =>
   (await store.run(send<{ services: ExpiredService[] }>("GET", "expired-services"))).services;
 
-test("a service that has lost all instances is reported with them, after a compaction and a year", async () => {
+test("a service that has lost all instances is reported with them, also after a compaction", async () => {
   await store.run(register("orders/a", "5s", { port: 80, zone: "eu", version: "1.2" }));
   await store.run(register("orders/b%2F1"));
   await expire();
   await store.run(store.compact());
-  await store.advance(365 * 86_400_000);
   const [found] = await down();
   expect(found).toMatchObject({ service: "orders", cause: "expired", omitted: 0 });
   expect(found!.expired).toMatchObject([{ id: "b/1" }, { id: "a", address: "10.0.0.1:80", zone: "eu", version: "1.2" }]);
@@ -95,11 +94,11 @@ test("services whose registered instances are all unusable are reported by their
   expect(await causes()).toEqual(["failing critical", "mixed expired", "weightless draining"]);
 });
 
-test("an instance that expires in maintenance leaves its service out of traffic, not down", async () => {
+test("an instance that expires in maintenance is remembered as such", async () => {
   await store.run(register("orders/a"));
   await store.run(send("PUT", "services/orders/a/maintenance"));
   await expire();
-  expect(await down()).toMatchObject([{ cause: "draining", expired: [{ id: "a", inMaintenance: true }] }]);
+  expect(await expired()).toMatchObject([{ down: true, instances: [{ id: "a", inMaintenance: true, expected: true }] }]);
 });
 
 test("an instance that only checks renew outlasts an outage by default, and is remembered with the reason if it expires", async () => {

@@ -4,6 +4,7 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { nameOfSegment } from "../../../recipes/names.ts";
+import { REMEMBERED_MS, recentLosses } from "../../../recipes/registry/expired-service.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyRange, KeyValue, LeaseId, Operation } from "../../../store/command.ts";
@@ -13,16 +14,7 @@ import type { Watcher } from "../../../store/watch/watcher.ts";
 import { hasKeys, readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { ExpiryRecorder } from "./expiry-recorder.ts";
-import {
-  EXPIRY_RECORDS,
-  type ExpiryRecord,
-  RECORDS_MAX,
-  REMEMBERED_MS,
-  encodeRecord,
-  parseRecord,
-  recordKey,
-  segmentOfRecord,
-} from "./expiry-records.ts";
+import { EXPIRY_RECORDS, type ExpiryRecord, RECORDS_MAX, encodeRecord, parseRecord, recordKey, segmentOfRecord } from "./expiry-records.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob, earliest } from "./leader-job.ts";
 import { SERVICES, hasUsableInstance, incarnationOf, instancesUnder, segmentOfInstance } from "./service-scans.ts";
@@ -187,10 +179,12 @@ export class ExpiryJob extends LeaderJob {
     if (this.#services.member.store.range(readOf(EXPIRY_RECORDS, { countOnly: true })).count <= RECORDS_MAX) return;
     const ranked = (await this.#readAll()).map((kv) => ({ kv, rank: Number(parseRecord(kv)?.isDown === true) }));
     const excess = ranked.toSorted((a, b) => b.rank - a.rank || b.kv.modRevision - a.kv.modRevision).slice(RECORDS_MAX);
-    const down = excess.filter(({ rank }) => rank > 0).map(({ kv }) => nameOfSegment(segmentOfRecord(kv.key)));
+    const nowMs = this.#services.host.clockMs();
+    const warned = excess.filter(({ kv, rank }) => rank > 0 && recentLosses(parseRecord(kv)!.instances, nowMs).length > 0);
+    const down = warned.map(({ kv }) => nameOfSegment(segmentOfRecord(kv.key)));
     const details = { count: down.length, services: down.slice(0, LOGGED_MAX) };
     if (down.length > 0)
-      this.#services.onWarning?.(`more than ${RECORDS_MAX} services are down, so the oldest are no longer reported`, details);
+      this.#services.onWarning?.(`more than ${RECORDS_MAX} services have lost all instances, so the oldest are forgotten`, details);
     for (let from = 0; from < excess.length; from += PAGE_KEYS)
       await Promise.all(excess.slice(from, from + PAGE_KEYS).map(({ kv }) => this.#writeIfUnchanged(kv, deleteOp(oneKey(kv.key)))));
   }

@@ -3,9 +3,10 @@
  * and a compaction would remove the instances.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { authorityOf } from "../../../discovery/instances.ts";
 import type { ExpiredInstance } from "../../../recipes/registry/expired-service.ts";
+import { ANNOUNCED } from "../../../recipes/registry/services.ts";
 import { putOp, txnOf } from "../../../recipes/requests.ts";
+import { objectIn } from "../../../recipes/stored.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { LeaseId } from "../../../store/command.ts";
 import { someKeysOf } from "../../../store/lease/lease-keys.ts";
@@ -20,6 +21,8 @@ import { SERVICES, instanceAt, segmentOfInstance } from "./service-scans.ts";
 const LEASED_KEYS_MAX = 10_000;
 /** Records in one transaction, which keeps it below the default size limit of a request. */
 const RECORDS_AT_ONCE = 16;
+/** A TTL of this length is not meant to detect a crash. It tells the announcements of clients that do not mark them. */
+const ANNOUNCED_TTL_SECONDS = 3_600;
 
 /** Writes the records, as root. */
 export class ExpiryRecorder {
@@ -50,11 +53,13 @@ export class ExpiryRecorder {
     const nowMs = Math.floor(this.#services.host.clockMs());
     const found = new Map<Bytes, ExpiredInstance[]>();
     for (const key of leases.flatMap((lease) => someKeysOf(store.lease(lease), LEASED_KEYS_MAX))) {
-      const instance = isInRange(key, SERVICES) ? instanceAt(readKey(store, key)) : undefined;
-      if (instance === undefined) continue;
+      const kv = isInRange(key, SERVICES) ? readKey(store, key) : undefined;
+      const instance = instanceAt(kv);
+      if (kv === undefined || instance === undefined) continue;
+      const isAnnounced = objectIn(kv.value)?.[ANNOUNCED] === true || store.lease(kv.lease)!.ttlSeconds >= ANNOUNCED_TTL_SECONDS;
       const at = recordKey(segmentOfInstance(key));
       if (!found.has(at)) found.set(at, []);
-      found.get(at)!.push(toExpired(instance, instance.url ?? authorityOf(instance), nowMs));
+      found.get(at)!.push(toExpired(instance, isAnnounced, nowMs));
     }
     return found;
   }

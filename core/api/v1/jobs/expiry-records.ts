@@ -7,6 +7,7 @@
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
+import { authorityOf } from "../../../discovery/instances.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import type { ExpiredInstance } from "../../../recipes/registry/expired-service.ts";
 import type { Instance } from "../../../recipes/registry/services.ts";
@@ -20,8 +21,6 @@ export const EXPIRY_RECORDS: KeyRange = keysUnder(kindPrefix("expired-services")
 export const RECORDS_MAX = 500;
 /** Maximum number of instances in a record. */
 export const EXPIRED_MAX = 20;
-/** How long an expired instance is remembered while its service has others. */
-export const REMEMBERED_MS = 3_600_000;
 /** Longer texts of an instance are cut, which limits the size of a record. */
 const TEXT_MAX = 200;
 
@@ -33,6 +32,7 @@ export const expiredInstanceOut = z.object({
   version: z.string().optional(),
   output: z.string().optional().describe("Why its health check was failing, if it was."),
   inMaintenance: z.boolean().optional().describe("Set if an operator had taken it out of traffic."),
+  expected: z.boolean().optional().describe("Set if it was draining, or was an announcement that has reached its TTL."),
   incarnation: z.int(),
   expiredAt: z.int().describe("In milliseconds since 1970."),
 });
@@ -65,20 +65,19 @@ export const encodeRecord = (record: ExpiryRecord): Bytes => utf8Encode(JSON.str
 
 const cut = (text: string): string => (text.length > TEXT_MAX ? `${text.slice(0, TEXT_MAX)}…` : text);
 
-/** What is remembered of an instance. @param address see `ExpiredInstance` */
-export function toExpired(
-  { id, zone, version, checked, maintenance, incarnation }: Instance,
-  address: string,
-  expiredAt: number,
-): ExpiredInstance {
+/** What is remembered of an instance. @param isAnnounced whether nothing was meant to renew it */
+export function toExpired(instance: Instance, isAnnounced: boolean, expiredAt: number): ExpiredInstance {
+  const { id, zone, version, status, checked, maintenance, incarnation } = instance;
+  const isExpected = status === "draining" || (isAnnounced && status !== "critical");
   const output = checked?.status === "critical" && typeof checked.output === "string" ? checked.output : undefined;
   return {
     id,
-    address: cut(address),
+    address: cut(instance.url ?? authorityOf(instance)),
     ...(zone !== undefined && { zone: cut(zone) }),
     ...(version !== undefined && { version: cut(version) }),
     ...(output !== undefined && { output: cut(output) }),
     ...(maintenance !== undefined && { inMaintenance: true }),
+    ...(isExpected && { expected: true }),
     incarnation,
     expiredAt,
   };

@@ -1,9 +1,7 @@
-/** Scans a member's own store for services that cannot take requests. Checks no permission of the caller. */
-import * as z from "zod";
+/** Scans a member's own store for the instances of services. Checks no permission of the caller. */
 import { type Bytes, prefixEnd, successor } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
-import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
-import { type DownCause, downCauseOf } from "../../../recipes/registry/expired-service.ts";
+import { kindPrefix } from "../../../recipes/names.ts";
 import { entryIn, registryKey } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf, isUsable } from "../../../recipes/registry/services.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
@@ -11,7 +9,7 @@ import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { hasKeys, readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
-import { EXPIRY_RECORDS, type ExpiryRecord, RECORDS_MAX, expiredInstanceOut, parseRecord, segmentOfRecord } from "./expiry-records.ts";
+import { EXPIRY_RECORDS, type ExpiryRecord, parseRecord, segmentOfRecord } from "./expiry-records.ts";
 import { cached } from "./failure-scans.ts";
 
 /** The keys of all services. */
@@ -19,17 +17,15 @@ export const SERVICES: KeyRange = keysUnder(kindPrefix("services"));
 /** Small, because the first instance of a service is usually enough, and an instance may be large. */
 const PAGE_KEYS = 50;
 
-/** A service without a usable instance, as the incident report lists it. */
-export const downServiceOut = z.object({
-  service: z.string(),
-  cause: z
-    .enum(["expired", "critical", "draining"])
-    .describe("`expired`: instances were lost. `critical`: they fail. `draining`: all are draining, in maintenance or have weight 0."),
-  expired: z.array(expiredInstanceOut).describe("The instances that have expired, the newest first."),
-  omitted: z.int().describe("Number of earlier ones, which are not remembered."),
-});
-/** A service without a usable instance. */
-export type DownService = Readonly<z.infer<typeof downServiceOut>> & { readonly segment: Bytes };
+type Registered = Pick<Instance, "status" | "weight">;
+
+/** What the store holds of its services, by the segment of their name. */
+export interface ServiceScan {
+  /** The instances of each service, up to its first usable one. The others are skipped, because they cannot change its state. */
+  readonly registered: ReadonlyMap<Bytes, readonly Registered[]>;
+  /** The records of those that have had no usable instance since an expiry. */
+  readonly lost: ReadonlyMap<Bytes, ExpiryRecord>;
+}
 
 /** The name of the service of a key under `SERVICES`, as it is in the key. */
 export const segmentOfInstance = (key: Bytes): Bytes => key.slice(SERVICES.key.length).split("/", 1)[0] as Bytes;
@@ -80,39 +76,19 @@ export async function readExpiries(services: V1Services): Promise<ReadonlyMap<By
   return records;
 }
 
-/** The services that have no usable instance, except those whose instances were all removed on purpose. The worst come first. */
-export function findDownServices(services: V1Services): Promise<readonly DownService[]> {
+/** Reads the state of all services. */
+export function scanServices(services: V1Services): Promise<ServiceScan> {
   const { store } = services.member;
   // A scan yields first, which would put a scrape of the metrics behind all queued reads.
-  if (!hasKeys(store, SERVICES) && !hasKeys(store, EXPIRY_RECORDS)) return Promise.resolve([]);
-  return cached(services, "down", async () => {
-    const registered = await scanInstances(services);
-    const lost = new Map([...(await readExpiries(services))].filter(([, { isDown }]) => isDown));
-    const found = [...new Set([...lost.keys(), ...registered.keys()])].flatMap((segment): DownService[] => {
-      const { instances = [], omitted = 0 } = lost.get(segment) ?? {};
-      const cause = downCauseOf(registered.get(segment) ?? [], instances);
-      return cause === undefined ? [] : [{ segment, service: nameOfSegment(segment), cause, expired: [...instances], omitted }];
-    });
-    const lastExpiry = ({ expired }: DownService): number => expired[0]?.expiredAt ?? Number.MAX_SAFE_INTEGER;
-    return found.toSorted((a, b) => Number(a.cause === "draining") - Number(b.cause === "draining") || lastExpiry(b) - lastExpiry(a));
-  });
+  if (!hasKeys(store, SERVICES) && !hasKeys(store, EXPIRY_RECORDS)) return Promise.resolve({ registered: new Map(), lost: new Map() });
+  return cached(services, "services", async () => ({
+    registered: await scanInstances(services),
+    lost: new Map([...(await readExpiries(services))].filter(([, { isDown }]) => isDown)),
+  }));
 }
 
-/** Counts the services that are down, and those that are only out of traffic. */
-export async function countDownServices(services: V1Services): Promise<Record<DownCause, number>> {
-  const counts = { expired: 0, critical: 0, draining: 0 };
-  for (const { cause } of await findDownServices(services)) counts[cause]++;
-  return counts;
-}
-
-/** Whether the store has as many records as it keeps, so that it may have dropped some. */
-export function areRecordsFull({ member }: V1Services): boolean {
-  return member.store.range(readOf(EXPIRY_RECORDS, { countOnly: true })).count >= RECORDS_MAX;
-}
-
-/** The instances of each service, up to its first usable one. The others are skipped, because they cannot change its state. */
-async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Bytes, Pick<Instance, "status" | "weight">[]>> {
-  const found = new Map<Bytes, Pick<Instance, "status" | "weight">[]>();
+async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Bytes, Registered[]>> {
+  const found = new Map<Bytes, Registered[]>();
   const isDecided = (segment: Bytes): boolean => found.get(segment)?.slice(-1).some(isUsable) === true;
   for (let rest = SERVICES; ; await scheduler.pause()) {
     const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));

@@ -17,6 +17,7 @@ import { checkAdmin } from "../../auth/authorised-member.ts";
 import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { admitDerivedRevocation, checkMembersRevokeDerived } from "../../auth/derived-revocations.ts";
+import { TEMPORARY_MS_MAX } from "../../auth/app-token.ts";
 import { type TokenRef, expiryIn, isRevoked, pathOf, prepareRevocationCheck, revokeToken } from "../../auth/revoked-tokens.ts";
 import { scopedTokenIn } from "../../auth/scoped-tokens.ts";
 import { rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
@@ -128,7 +129,9 @@ async function registerToken(
     const before = { ...stored, ownerTags: (stored.ownerTags ?? []).filter(isValid) };
     const after = overlap === undefined ? before : rotateGenerations(before, services.wallMs(), overlap);
     const ownerTags = [...new Set(after.ownerTags).add(tag)].filter(isValid);
-    return { ...after, ownerTags, expiresAtMs: Math.min(expiresAtMs, after.expiresAtMs ?? Infinity) };
+    const isTemporary = expiresAtMs - services.wallMs() <= TEMPORARY_MS_MAX;
+    const lastExpiresAtMs = Math.max(after.lastExpiresAtMs ?? after.expiresAtMs ?? 0, isTemporary ? 0 : expiresAtMs);
+    return { ...after, ownerTags, expiresAtMs: Math.min(expiresAtMs, after.expiresAtMs ?? Infinity), lastExpiresAtMs };
   });
   return current;
 }

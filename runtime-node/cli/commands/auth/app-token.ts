@@ -1,6 +1,7 @@
 /** Issues the token of an app or of one of its services, and decides whether a saved one can stay. */
 import { isDeepStrictEqual } from "node:util";
 import { APP_USER } from "../../../../core/api/auth/app-namespace.ts";
+import { TOKEN_WARNING_MS } from "../../../../core/api/auth/app-token-expiry.ts";
 import { parseGeneration } from "../../../../core/api/auth/revoked-tokens.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { readToken } from "../../../../core/tokens/scoped-token.ts";
@@ -34,12 +35,15 @@ export function userOfToken(token: string): string | undefined {
   }
 }
 
-/** Whether a token is a valid one of this holder, and no rotation is about to end it. */
-export async function isCurrent(namespace: Cluster, { user, allow }: TokenHolder, token: string): Promise<boolean> {
-  if (userOfToken(token) !== user || !(await isValid(namespace, token))) return false;
+/** Whether a token is a valid one of this holder, and is not about to end. @param ttlMs how long a new one would last */
+export async function isCurrent(namespace: Cluster, { user, allow }: TokenHolder, token: string, ttlMs: number): Promise<boolean> {
+  if (userOfToken(token) !== user) return false;
   const { root } = readToken(token);
+  const needsRenewal = (root.exp ?? Infinity) * 1_000 - Date.now() < TOKEN_WARNING_MS && ttlMs > TOKEN_WARNING_MS;
+  // Checked before the token is tried, because the store would report that an ended token is still being sent.
+  if (needsRenewal || parseGeneration(root.jti) !== (await generationsOf(namespace, user)).current) return false;
   const hasOtherGrants = user !== APP_USER && !isDeepStrictEqual(new Set(root.allow), new Set(allow));
-  return !hasOtherGrants && parseGeneration(root.jti) === (await generationsOf(namespace, user)).current;
+  return !hasOtherGrants && (await isValid(namespace, token));
 }
 
 async function isValid({ settings }: Cluster, token: string): Promise<boolean> {

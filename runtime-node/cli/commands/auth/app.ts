@@ -92,7 +92,8 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
     const servesJobs = mayServeJobs(holder.allow);
     const url = namespace.settings.endpoints.join(",");
     const kept = overlap === undefined && saved["QUORATE_URL"] === url ? saved["QUORATE_TOKEN"] : undefined;
-    const token = kept !== undefined && (await isCurrent(namespace, holder, kept)) ? kept : await issueToken(namespace, holder, flags);
+    const isKept = kept !== undefined && (await isCurrent(namespace, holder, kept, durationMs("--ttl", flags.ttl)));
+    const token = isKept ? kept : await issueToken(namespace, holder, flags);
     const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, ...(servesJobs && { [SECRET_VARIABLE]: secret }) };
     if (out === undefined) print.show({ simple: () => formatVariables(variables), json: () => variables });
     else {
@@ -100,7 +101,7 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
       const whose = service === undefined ? name : `the service ${service} of ${name}`;
       print.show({ simple: () => utf8Encode(`Wrote the credentials of ${whose} to ${out}\n`), json: () => ({ name, service, file: out }) });
       if (kept !== undefined && kept !== token)
-        printError("Note: the file's token was invalid, had been rotated or had other grants. Deploy the new one.");
+        printError("Note: the file's token was invalid, about to expire, had been rotated or had other grants. Deploy the new one.");
       warnOfLostAddresses(out, saved["QUORATE_URL"] ?? "", url);
     }
     if (overlap !== undefined) printError(`Note: ${rotationNote(flags, servesJobs)}`);

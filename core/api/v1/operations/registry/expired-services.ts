@@ -15,6 +15,7 @@ import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../jobs/expiry-records.ts";
+import { askPeers, downServiceOut, findServiceProblems } from "../../jobs/service-problems.ts";
 import { instancesUnder, readExpiries } from "../../jobs/service-scans.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -28,27 +29,46 @@ const expiredServiceOut = z.object({
 const list = operation("GET", "/v1/expired-services", () => ({
   group: GROUPS.services,
   summary: "Returns the instances whose TTL has ended, of all services that the caller may read.",
-  description: `They are remembered while their service is down, and otherwise for an hour, for at most ${RECORDS_MAX} services.`,
-  replies: { 200: { description: "The services.", schema: z.object({ services: z.array(expiredServiceOut), revision: z.int() }) } },
+  description: `They are remembered while their service has no usable instance, and otherwise for an hour, for at most ${RECORDS_MAX} services.`,
+  replies: {
+    200: {
+      description: "The services.",
+      schema: z.object({
+        services: z.array(expiredServiceOut),
+        outages: z
+          .array(downServiceOut.pick({ service: true, since: true, cause: true }))
+          .describe(
+            "The services that are down, however their instances went: callers ask for them, and none is usable. The latest first.",
+          ),
+        time: z.int().describe("The clock of the store, in milliseconds since 1970."),
+        revision: z.int(),
+      }),
+    },
+  },
   handle: async ({ member, services, caller }) => {
     await member.readBarrier();
     const { auth, revision } = services.member.store;
     checkCurrent(auth, caller);
     checkUser(auth, nameOf(caller));
+    const { down } = await findServiceProblems(services, await askPeers(services));
+    const outages = down
+      .filter(({ asked, segment }) => asked && mayRead(auth, caller, instancesUnder(segment)))
+      .map(({ service, since, cause }) => ({ service, since, cause }));
     const readable = [...(await readExpiries(services))].filter(([segment]) => mayRead(auth, caller, instancesUnder(segment)));
     const found = readable.map(([segment, { isDown, ...rest }]): ExpiredService => ({
       service: nameOfSegment(segment),
       down: isDown,
       ...rest,
     }));
-    return json(200, { services: found, revision }, revision, { "cache-control": "no-store" });
+    const time = Math.floor(services.host.clockMs());
+    return json(200, { services: found, outages, time, revision }, revision, { "cache-control": "no-store" });
   },
 }));
 
 const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
   group: GROUPS.services,
   summary:
-    "Forgets the expired instances of a service, so that callers stop using them, and it is no longer reported as down. Registered instances stay.",
+    "Forgets the expired instances of a service, so that callers stop using them, and their warning ends. Registered instances stay.",
   params: z.object({ name: nameParam }),
   query: z.object({ id: nameParam.optional().describe("Forget only this instance.") }),
   replies: { 204: { description: "They are forgotten, or there were none." } },

@@ -12,6 +12,7 @@ import {
   watchRegistry,
 } from "../../../../recipes/registry/registry.ts";
 import {
+  ANNOUNCED,
   STATUSES,
   type ServiceChange,
   type ServiceFilter,
@@ -150,7 +151,12 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s, or 1d with `check.renews`.'),
     force: flagParam.describe("Replace the instance with this ID even if it has another secret."),
   }),
-  headers: newSecretHeader,
+  headers: newSecretHeader.extend({
+    "quorate-announcement": z
+      .literal("true")
+      .optional()
+      .describe("Says that no heartbeats will follow, so the end of the TTL is no failure. A TTL of an hour or more says the same."),
+  }),
   body: infoIn,
   replies: {
     200: { description: "The instance was registered already, and is renewed.", schema: enteredOut },
@@ -165,7 +171,8 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
     const target = serviceTarget(name, id);
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
-    return enterReply(call, target, { ttl, longest: "7d", defaultSecret, force }, () => value);
+    const stored = call.headers["quorate-announcement"] === undefined ? value : { ...value, [ANNOUNCED]: true };
+    return enterReply(call, target, { ttl, longest: "7d", defaultSecret, force }, () => stored);
   },
 }));
 

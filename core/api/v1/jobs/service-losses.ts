@@ -1,0 +1,84 @@
+/** Finds out from the history which names have been services, and when each has last lost a usable instance. */
+import { type Bytes, standalone } from "../../../bytes/bytes.ts";
+import { isEntrySegment } from "../../../recipes/registry/registry.ts";
+import { isUsable } from "../../../recipes/registry/services.ts";
+import type { KeyValue } from "../../../store/command.ts";
+import type { WatchEvent } from "../../../store/watch/watcher.ts";
+import type { V1Services } from "../framework/services.ts";
+import { writtenAt } from "../history/revisions.ts";
+import { SERVICES, instanceAt, instancesUnder, segmentOfInstance } from "./service-scans.ts";
+
+/** Beyond this, the services that have changed least recently are forgotten. */
+const NAMES_MAX = 10_000;
+const STEP_BYTES = 64 * 1024;
+/** Only such instances are parsed, which would otherwise dominate the run time. */
+const MAY_BE_UNUSABLE = /critical|draining|"weight":\s*0/;
+
+function isUsableKey(kv: KeyValue): boolean {
+  if (!MAY_BE_UNUSABLE.test(kv.value)) return true;
+  const instance = instanceAt(kv);
+  return instance !== undefined && isUsable(instance);
+}
+
+/** Reads each revision at most once, and only when `update` is called. */
+export class ServiceLosses {
+  /** In milliseconds since 1970; undefined if the history does not tell. */
+  readonly #lostAtMs = new Map<Bytes, number | undefined>();
+  #nextRevision = 1;
+
+  /** Whether the service has had an instance, as far as the history was read. */
+  has(segment: Bytes): boolean {
+    return this.#lostAtMs.has(segment);
+  }
+
+  /** For a service without a usable instance, this is since when it has had none. */
+  lostAtMs(segment: Bytes): number | undefined {
+    return this.#lostAtMs.get(segment);
+  }
+
+  /** Reads the revisions since the last call. Calls must not overlap. */
+  async update(services: V1Services): Promise<void> {
+    const { store } = services.member;
+    const { revision } = store;
+    await store.untilEventsQueued?.();
+    while (this.#nextRevision <= revision) {
+      if (this.#nextRevision <= store.compactedRevision) this.#skipTo(store.compactedRevision + 1);
+      await this.#readUpTo(services, revision);
+    }
+  }
+
+  /** A service may have been usable in the revisions that are skipped. */
+  #skipTo(revision: number): void {
+    for (const segment of this.#lostAtMs.keys()) this.#lostAtMs.set(segment, undefined);
+    this.#nextRevision = revision;
+  }
+
+  /** Ends early if a compaction overtakes it. */
+  async #readUpTo(services: V1Services, revision: number): Promise<void> {
+    const filters = { noPut: false, noDelete: false, prevKv: true };
+    const { store } = services.member;
+    const watcher = store.watch({ ...SERVICES, ...filters, startRevision: this.#nextRevision, isBrief: true, onReady: () => {} });
+    try {
+      while (this.#nextRevision <= revision) {
+        const taken = watcher.take(STEP_BYTES);
+        if (taken?.kind === "compacted") return this.#skipTo(taken.compactRevision + 1);
+        for (const event of taken?.events ?? []) this.#add(services, event);
+        this.#nextRevision = (taken?.revision ?? revision) + 1;
+        await services.scheduler.pause();
+      }
+    } finally {
+      watcher.close();
+    }
+  }
+
+  #add({ member }: V1Services, { type, kv, prev }: WatchEvent): void {
+    const segment = segmentOfInstance(kv.key);
+    if (!isEntrySegment(kv.key.slice(instancesUnder(segment).key.length))) return;
+    const wasUsable = prev === null ? type === "delete" : isUsableKey(prev);
+    const isLoss = wasUsable && (type === "delete" || !isUsableKey(kv));
+    const lostAtMs = isLoss ? writtenAt(member.store, kv.modRevision) : this.#lostAtMs.get(segment);
+    this.#lostAtMs.delete(segment);
+    if (this.#lostAtMs.size === NAMES_MAX) this.#lostAtMs.delete(this.#lostAtMs.keys().next().value!);
+    this.#lostAtMs.set(standalone(segment), lostAtMs);
+  }
+}
