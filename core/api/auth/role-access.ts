@@ -8,10 +8,10 @@
 import { isReason } from "../../errors.ts";
 import type { Member } from "../../replica/member.ts";
 import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
-import { touchCommand } from "../../store/auth/touched-keys.ts";
+import { type KeysOf, touchCommand } from "../../store/auth/touched-keys.ts";
 import { type CommandBody, NO_LEASE } from "../../store/command.ts";
 import { keysToCheck } from "../../store/lease/lease-keys.ts";
-import { checkKeepsRevocations } from "../../store/revocation-list.ts";
+import { type LeasedKeysOf, checkKeepsRevocations } from "../../store/revocation-list.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import { userAccess } from "./lease-access.ts";
 import { checkVerbs, leasesRevoked } from "./verb-access.ts";
@@ -28,7 +28,8 @@ const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind
 ]);
 
 /**
- * The user in whose name a command is proposed. Propose it with the current auth revision.
+ * The user in whose name a command is proposed: `root` if it exceeds the user's ranges but is allowed, and otherwise the user. Propose it
+ * with the current auth revision.
  * @param member not restricted to the caller
  * @param isFromRecipe see `ProposalAttributes`
  * @throws QuorateError permissionDenied
@@ -36,21 +37,26 @@ const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind
 export function proposerOf(member: Member, user: string, body: CommandBody, isFromRecipe = false): string {
   const { auth } = member.store;
   if (!KEY_COMMANDS.has(body.kind) || isAdministrator(auth, user)) return user;
-  const hasEntries = auth.entriesOf(user).length > 0;
-  if (!(hasEntries && usesLeasedKeys(body)) && isWithinRanges(auth, user, body)) return user;
+  const hasGrants = auth.entriesOf(user).length > 0;
+  const mayNeedGrantsForLease = hasGrants && usesLeasedKeys(body);
+  const mayExceedRanges = mayNeedGrantsForLease || !isWithinRanges(auth, user, body);
+  if (!mayExceedRanges) return user;
   try {
     checkVerbs(member, userAccess(auth, user), body, isFromRecipe);
-    // The state machine would not protect the list from `root`, and it may gain entries before the command is applied.
-    checkKeepsRevocations(
-      body,
-      (lease, access) => keysToCheck(member.store.lease(lease), access),
-      () => true,
-    );
+    checkKeepsRevocationsAsRoot(member, body);
     return ROOT;
   } catch (error) {
-    if (hasEntries || !isReason(error, "permissionDenied")) throw error;
-    return user; // the state machine refuses it, with etcd's order of errors
+    const isLeftToStateMachine = !hasGrants && isReason(error, "permissionDenied");
+    if (isLeftToStateMachine) return user; // it refuses the command too, with etcd's order of errors
+    throw error;
   }
+}
+
+/** The state machine does not protect the list of revoked tokens from `root`. @throws QuorateError permissionDenied */
+function checkKeepsRevocationsAsRoot({ store }: Member, body: CommandBody): void {
+  const keysOf: LeasedKeysOf = (lease, access) => keysToCheck(store.lease(lease), access);
+  const mayHaveEntries = (): boolean => true; // an empty list may gain some before the command is applied
+  checkKeepsRevocations(body, keysOf, mayHaveEntries);
 }
 
 /** Whether `proposerOf` decides by the keys of a lease, which a member that is behind may not know. The leader checks expected ones. */
@@ -63,12 +69,12 @@ function usesLeasedKeys(body: CommandBody): boolean {
   return (body.kind === "put" && body.lease !== NO_LEASE) || leasesRevoked(body).length > 0;
 }
 
+/** Whether the user's ranges cover the keys that a command names. */
 function isWithinRanges(auth: AuthView, user: string, body: CommandBody): boolean {
+  const skipLeasedKeys: KeysOf = () => [];
   let isWithin = true;
-  touchCommand(
-    body,
-    () => [],
-    (need, range) => void (isWithin &&= auth.permitsByRanges(user, need, range)),
-  );
+  touchCommand(body, skipLeasedKeys, (need, range) => {
+    isWithin &&= auth.permitsByRanges(user, need, range);
+  });
   return isWithin;
 }
