@@ -3,7 +3,8 @@ import { TestStore } from "../../../testing/test-store.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
-import { type Prober, type ServiceCheck, ServiceChecks, checkSettingsOf } from "./service-check.ts";
+import { CheckScheduler } from "./check-scheduler.ts";
+import { type Prober, type ServiceCheck, checkSettingsOf } from "./service-check.ts";
 import { registerService } from "../../../client/registry/services.ts";
 import { listServices } from "./services.ts";
 
@@ -134,7 +135,7 @@ test.each([
     counts.set(pathname, (counts.get(pathname) ?? 0) + 1);
     return null;
   };
-  const checks = new ServiceChecks(context, {
+  const checks = new CheckScheduler(context, {
     prober: { allows: () => true, probe },
     leaseOf: () => "1",
     isOwnLease: () => true,
@@ -142,7 +143,7 @@ test.each([
   });
   for (let n = 0; n < silent + healthy; n++) {
     const check = { url: `http://${n < silent ? "silent" : "healthy"}/${n}`, interval: "1s", failAfter: 100 };
-    checks.see({ key: ascii(`${n}`), value: ascii(JSON.stringify({ check, checked: { status: "passing", output: "" } })) });
+    checks.update({ key: ascii(`${n}`), value: ascii(JSON.stringify({ check, checked: { status: "passing", output: "" } })) });
   }
   for (let ms = 0; ms < 16_000; ms += 200) {
     if (ms === 6_000) counts.clear(); // by now the unresponsive ones are known

@@ -6,7 +6,7 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { readOf } from "../../../recipes/requests.ts";
-import { type CheckProgress, ServiceChecks } from "../../../recipes/registry/service-check.ts";
+import { type CheckProgress, CheckScheduler } from "../../../recipes/registry/check-scheduler.ts";
 import { inSlices } from "../../../flow/steps.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import type { KeyValue } from "../../../store/command.ts";
@@ -33,7 +33,7 @@ export interface ProgressStorage {
 export class HealthCheckJob extends LeaderJob {
   readonly #storage: ProgressStorage | undefined;
   readonly #services: V1Services;
-  readonly #checks: ServiceChecks;
+  readonly #checks: CheckScheduler;
   /** Revision up to which all instances are known. */
   #seen = 0;
   #isReading = false;
@@ -44,7 +44,7 @@ export class HealthCheckJob extends LeaderJob {
     this.#services = services;
     const { member, prober } = services;
     const context = { store: parsedStore(contextAs(services, ROOT).store, services.host), host: services.host };
-    this.#checks = new ServiceChecks(context, {
+    this.#checks = new CheckScheduler(context, {
       prober,
       leaseOf: (key) => readKey(member.store, key)?.lease,
       isOwnLease: (lease) => someKeysOf(member.store.lease(lease), 2).length === 1,
@@ -96,7 +96,7 @@ export class HealthCheckJob extends LeaderJob {
     if (this.#seen === 0) this.#checks.resume(this.#storage?.load() ?? []);
     const found = member.store.openRange(readOf(SERVICES, { minModRevision: this.#seen + 1 }));
     this.#seen = member.store.revision;
-    if (!(found instanceof LongRange) && !found.kvs.some(isLongEntry)) return found.kvs.forEach((kv) => this.#checks.see(kv));
+    if (!(found instanceof LongRange) && !found.kvs.some(isLongEntry)) return found.kvs.forEach((kv) => this.#checks.update(kv));
     this.#isReading = true;
     const reading = (found instanceof LongRange ? this.#seeInSlices(found) : this.#see(found.kvs))
       .catch((error: unknown) => this.restartAfter(error))
@@ -121,7 +121,7 @@ export class HealthCheckJob extends LeaderJob {
   async #see(kvs: readonly KeyValue[]): Promise<void> {
     for (const kv of kvs) {
       const parsed = isLongEntry(kv) ? await inSlices(this.#services.host, Infinity, parsedKey(kv)) : kv;
-      if (this.#seen !== 0) this.#checks.see(parsed);
+      if (this.#seen !== 0) this.#checks.update(parsed);
     }
   }
 }
