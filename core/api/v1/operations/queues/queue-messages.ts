@@ -1,4 +1,10 @@
-/** Operations that list, retry and delete the messages of a queue. */
+/**
+ * Operations that list, retry and delete the messages of a queue. What a repeated request would do decides how each write recognises it:
+ *
+ * - A deletion without a result is one transaction, which also records the request: `RECORDED_IN_TXN`.
+ * - Releasing retries takes any number of transactions. It has the default, a recorded reply, because running it again loses nothing.
+ * - Retrying dead letters, or deleting all, must spare those that have died since the first delivery: `FIXED_AT_FIRST_DELIVERY`.
+ */
 import * as z from "zod";
 import { cancelDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
 import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
@@ -26,6 +32,20 @@ import { empty, json } from "../../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
 import { PATH, params } from "./queue-path.ts";
 import { GROUPS } from "../operation-groups.ts";
+
+/** A repeat finds the record of the request, and gets the same empty reply. */
+const RECORDED_IN_TXN = { replay: (): ApiReply => empty(204) } as const;
+
+/**
+ * The handler passes the request's session (`Call.once`) with the command that selects the messages. The store answers a repeat with that
+ * command's first result, even if the member that handled it has stopped.
+ */
+const FIXED_AT_FIRST_DELIVERY = { repeat: "note", recordsReply: "forRequestIds" } as const;
+
+/** A repeated redrive counts the dead letters at a past revision, which may be compacted. So its reply is always recorded. */
+const REDRIVE = { ...FIXED_AT_FIRST_DELIVERY, recordsReply: "always" } as const;
+
+const messageParams = () => z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") });
 
 const peekedOut = z.object({ id: z.string(), body: bytesOut, deliveries: z.int(), priority: z.int(), reason: z.string().optional() });
 
@@ -148,7 +168,7 @@ const retryAll = operation("POST", `${PATH}/retries/run`, () => ({
 const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
   group: GROUPS.queues,
   summary: "Makes one message that waits for a retry visible now. Returns 404 if there is no such message.",
-  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  params: messageParams(),
   replies: { 204: { description: "The message is visible." } },
   handle: async (call) => {
     const { name, id } = call.params;
@@ -157,16 +177,15 @@ const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
   },
 }));
 
-/** @returns the number of messages. A retry counts those that were dead at the first delivery */
-function redrive({ params: { name, id }, store, context, once, signal }: Call<{ name: string; id?: string }>): Promise<number> {
-  const asOf = once && (async () => (await recordStart(store, once, queueKey(name, STATE.dead))).revision);
-  return redriveDead(context, name, { id, asOf, signal });
+/** @returns the number of messages. A repeat counts those that were dead at the first delivery */
+function redrive({ params: { name, id }, store, context, once: session, signal }: Call<{ name: string; id?: string }>): Promise<number> {
+  const firstRevision = session && (async () => (await recordStart(store, session, queueKey(name, STATE.dead))).revision);
+  return redriveDead(context, name, { id, asOf: firstRevision, signal });
 }
 
 const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
   group: GROUPS.queues,
-  repeat: "note",
-  recordsReply: "always",
+  ...REDRIVE,
   summary: "Retries all dead letters: they return to the queue as new messages.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -176,10 +195,9 @@ const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
 
 const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
   group: GROUPS.queues,
-  repeat: "note",
-  recordsReply: "always",
+  ...REDRIVE,
   summary: "Retries one dead letter: it returns to the queue as a new message.",
-  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  params: messageParams(),
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 204: { description: "The message is in the queue." } },
   handle: async (call) => {
@@ -191,8 +209,7 @@ const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
 
 const purge = operation("DELETE", `${PATH}/dead`, () => ({
   group: GROUPS.queues,
-  repeat: "note",
-  recordsReply: "forRequestIds",
+  ...FIXED_AT_FIRST_DELIVERY,
   summary: "Deletes the dead letters.",
   description: "A repetition with the same `Idempotency-Key` within an hour gets the same number.",
   params,
@@ -208,10 +225,10 @@ const purge = operation("DELETE", `${PATH}/dead`, () => ({
 
 const removeDead = operation("DELETE", `${PATH}/dead/{id}`, () => ({
   group: GROUPS.queues,
+  ...RECORDED_IN_TXN,
   summary: "Deletes one dead letter. Returns 404 if there is no such message.",
-  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  params: messageParams(),
   replies: { 204: { description: "The message is deleted." } },
-  replay: () => empty(204),
   handle: async ({ params: { name, id }, context, services, signal }) => {
     if (!(await deleteDead(context, name, id, { signal }))) throw errAbsent(`the dead letter ${JSON.stringify(id)}`, { name, id });
     await afterWrite(() => removeError(services, name, id));
@@ -221,10 +238,10 @@ const removeDead = operation("DELETE", `${PATH}/dead/{id}`, () => ({
 
 const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
   group: GROUPS.queues,
+  ...RECORDED_IN_TXN,
   summary: "Deletes the messages in all states. The queue keeps its limits, its condition and its target.",
   params,
   replies: { 204: { description: "The queue is empty." } },
-  replay: () => empty(204),
   handle: async ({ params: { name }, context, services, signal }) => {
     await purgeMessages(context, name, { signal });
     await afterWrite(() => removeStaleErrors(services, name));
@@ -234,10 +251,10 @@ const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
 
 const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
   group: GROUPS.queues,
+  ...RECORDED_IN_TXN,
   summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
-  params: z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") }),
+  params: messageParams(),
   replies: { 204: { description: "The message is deleted." } },
-  replay: () => empty(204),
   handle: async ({ params: { name, id }, context, services, signal }) => {
     if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
     await afterWrite(() => removeError(services, name, id));
