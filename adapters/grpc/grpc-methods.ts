@@ -4,7 +4,7 @@
  */
 import type { Authenticator } from "../../core/api/auth/authenticator.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
-import { encodeLate } from "../../core/api/http/late-replies.ts";
+import { encodeAndReleaseKeys } from "../../core/api/http/late-replies.ts";
 import { FREE_BYTES, withReservation } from "../../core/flow/memory-budget.ts";
 import { Cancellation } from "../../core/api/v3/services/cancellation.ts";
 import { LongReply } from "../../core/api/v3/services/long-reply.ts";
@@ -74,7 +74,7 @@ function unary<Request, Reply>(method: UnaryMethod<Request, Reply>, deps: Method
       if (answer === undefined) return call.fail(errTooManyRequests());
       if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return call.reply(encode(answer));
       Promise.resolve(answer)
-        .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(encodeLate(reply, encode))))
+        .then((reply) => (reply instanceof LongReply ? replyInSlices(call, reply) : call.reply(encodeAndReleaseKeys(reply, encode))))
         .catch((error: unknown) => call.fail(error));
     });
 }

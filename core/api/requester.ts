@@ -16,6 +16,11 @@ export interface Requester {
 /** Whether the client has probably disconnected, so that long work for it would be wasted. */
 export const hasLeft = (requester: Requester | undefined): boolean => requester?.isGone?.() === true || requester?.hasLeft?.() === true;
 
+/** Whether to go on with a response. That to a write is produced as long as it might arrive, because its client needs the outcome. */
+export function awaitsResponse(requester: Requester | undefined, isOfWrite = false): boolean {
+  return isOfWrite ? requester?.isGone?.() !== true : !hasLeft(requester);
+}
+
 /** The flow of a client address. Writes have their own, because all clients behind a proxy share an address. */
 export function flowOf(source: RequestSource | undefined, isOfWrite = false): string {
   return `${isOfWrite ? "writes" : "reads"} ${source?.from?.replace(/:\d+$/, "")}`;

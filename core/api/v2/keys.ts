@@ -15,7 +15,7 @@ import { IN_TREE_BYTES_MAX, ancestors, directoryKey, parentPath } from "../../st
 import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { accessProbe } from "../auth/previous-values.ts";
-import { releasedWhenSent } from "../http/late-replies.ts";
+import { releaseBodyWhenSent } from "../http/late-replies.ts";
 import { bodyTooLargeReply } from "../http/pages.ts";
 import { hasLeft } from "../requester.ts";
 import { SlicedReply, type SlicingHost } from "../sliced-reply.ts";
@@ -155,7 +155,7 @@ export class KeysHandler {
     const done = scheduleRead(this.#host, { read, isLight, bytesOf: sizeOf, requester: request, heedsBacklog: true });
     if (!(done instanceof Promise)) return done.reply;
     return done.then(
-      ({ reply }) => (reply instanceof Promise ? reply : releasedWhenSent(reply)),
+      ({ reply }) => (reply instanceof Promise ? reply : releaseBodyWhenSent(reply)),
       (error: unknown) => refusalReply(error, this.#clusterId),
     );
   }

@@ -7,10 +7,10 @@ import type { Authenticator } from "../../auth/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
-import { encodeLate, releasedWhenSent } from "../../http/late-replies.ts";
+import { encodeAndReleaseKeys, releaseBodyWhenSent } from "../../http/late-replies.ts";
 import type { OpenRequests } from "../../http/open-requests.ts";
 import { withReadConsistency } from "../../local-reads.ts";
-import { hasLeft } from "../../requester.ts";
+import { awaitsResponse } from "../../requester.ts";
 import { Cancellation } from "../services/cancellation.ts";
 import { type GatewayRelease, inRelease } from "./gateway-release.ts";
 import { type JsonEncoder, jsonDecoder, jsonEncoder } from "../codec/json-codec.ts";
@@ -39,15 +39,14 @@ export function unaryHandler<Request, Reply>(method: UnaryMethod<Request, Reply>
   return (request: ApiRequest) => {
     try {
       const message = decode(request);
-      // JSON with base64 is never shorter than protobuf.
       const member = withReadConsistency(authenticator.memberFor(request), request);
+      // JSON with base64 is never shorter than protobuf.
       const call = { member, credentials: request, requester: request, bytesAtMost: request.body.length };
       const answer = method.call(message, call);
-      if (!(answer instanceof Promise) && !(answer instanceof LongReply)) return replyOf(answer, encode);
+      const isDeferred = answer instanceof Promise || answer instanceof LongReply;
+      if (!isDeferred) return okReply(encode(answer));
       return Promise.resolve(answer)
-        .then((reply) =>
-          reply instanceof LongReply ? longReplyOf(reply, request) : releasedWhenSent(replyOf(reply, (one) => encodeLate(one, encode))),
-        )
+        .then((reply) => (reply instanceof LongReply ? slicedReply(reply, request) : deferredReply(reply, encode)))
         .catch((error: unknown) => v3Error(error, onInternalError, request));
     } catch (error) {
       return v3Error(error, onInternalError, request);
@@ -78,7 +77,7 @@ export function waitingHandler<Request, Reply>(method: WaitingMethod<Request, Re
       const bytesAtMost = request.body.length;
       checkRequestSize(method.request, message, bytesAtMost, maxRequestBytes);
       const call = { member: authenticator.memberFor(request), credentials: request, bytesAtMost };
-      return replyOf(await method.call(message, call, cancellation), encode);
+      return okReply(encode(await method.call(message, call, cancellation)));
     } catch (error) {
       return v3Error(stopped ?? waitingError(error), onInternalError, request);
     } finally {
@@ -100,11 +99,17 @@ export function requestDecoder<Request>(
   };
 }
 
-async function longReplyOf(reply: LongReply, request: ApiRequest): Promise<ApiReply> {
-  await reply.prepare(() => (reply.isOfWrite ? request.isGone?.() !== true : !hasLeft(request)), request.source);
-  return { status: 200, headers: HEADERS, body: reply.json() };
+/** A reply that is too large to encode at once. Preparing it is canceled if its client has disconnected. */
+async function slicedReply(reply: LongReply, request: ApiRequest): Promise<ApiReply> {
+  await reply.prepare(() => awaitsResponse(request, reply.isOfWrite), request.source);
+  return okReply(reply.json());
 }
 
-function replyOf<Reply>(answer: Reply, encode: JsonEncoder<Reply>): ApiReply {
-  return { status: 200, headers: HEADERS, body: encode(answer) };
+/** A reply that has waited in a promise, which retains it until the next full garbage collection. So a large one is emptied after use. */
+function deferredReply<Reply>(reply: Reply, encode: JsonEncoder<Reply>): ApiReply {
+  return releaseBodyWhenSent(okReply(encodeAndReleaseKeys(reply, encode)));
+}
+
+function okReply(body: ApiReply["body"]): ApiReply {
+  return { status: 200, headers: HEADERS, body };
 }
