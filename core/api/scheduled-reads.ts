@@ -1,34 +1,36 @@
 /**
- * Runs reads and computations in the scheduler's `read` class. Each takes milliseconds at most, but a client can request hundreds at once,
- * which would block the member for seconds and trigger an election. Light reads bypass the queue.
+ * Runs reads in the scheduler's `read` class. Each takes milliseconds at most, but a client can request hundreds at once, which would block
+ * the member for seconds and trigger an election. A read takes the first path that applies:
+ *
+ * 1. While the send buffers are backlogged, it is queued until they drain. This spares light reads, and those without `heedsBacklog`.
+ * 2. While the class has budget left and no queue, it runs at once.
+ * 3. A light read bypasses the queue, up to `BYPASS_SPENT_MS_MAX`.
+ * 4. It is queued.
+ *
+ * On every path, its cost is then charged to the class: the time that it took, and the estimated time to send its response.
  */
 import { errWaitCanceled } from "../errors.ts";
-import type { Steps } from "../flow/steps.ts";
 import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
-import { hasLeft, type Requester, flowOf } from "./requester.ts";
+import { type Requester, awaitsResponse, flowOf } from "./requester.ts";
 import type { MemoryLimits } from "./memory-limits.ts";
 import { type Scheduler, BUDGET_MS } from "../flow/scheduler.ts";
 
-/** After a read this slow, reads back off until pending writes have had time to become durable. */
-const HEAVY_MS = 15;
-const HEAVY_BACKOFF_MS = 20;
-/** A read that takes longer only looked light, such as a list with one large entry. */
-const LIGHT_MS = 0.1;
-/** Such reads bypass the queue until the class has been charged this much. Admitted reads alone stay below half of it. */
-const BYPASS_MS_MAX = 4 * BUDGET_MS;
+/** A bypassing read is charged only if it costs more than this. It then only looked light, like a list with one large entry. */
+const BYPASS_FREE_MS = 0.1;
+/** Bypassing ends when the class has been charged this much. The reads of paths 2 and 4 alone stay below half of it. */
+const BYPASS_SPENT_MS_MAX = 4 * BUDGET_MS;
+
+/** After a read this slow, the class backs off until pending writes have had time to become durable. */
+const SLOW_READ_MS = 15;
+const SLOW_READ_BACKOFF_MS = 20;
+
 /** Approximate speed at which a response is encoded and sent after its read. */
 const BYTES_PER_MS = 64 * 1024;
 /** The overhead of a key in a response, besides its name and value. */
 const KEY_BYTES = 100;
 /** A response of this size spends the whole budget. Sliced responses are charged this much when they start. */
 export const BUDGET_BYTES = BUDGET_MS * BYTES_PER_MS;
-
-const SLICE_MS = 1;
-/** Ends a time slice where the clock stands still during work. */
-const SLICE_STEPS_MAX = 16_384;
-/** Work on this many entries costs no more than any request, so its first slice is light. */
-const FEW_ENTRIES = 32;
 
 /** What `scheduleRead` depends on. */
 export interface ReadHost {
@@ -53,26 +55,26 @@ export interface Read<T> {
 /** Runs a read now if the budget allows, and otherwise from the queue. @throws QuorateError waitCanceled, or the error of the read */
 export function scheduleRead<T>(host: ReadHost, read: Read<T>): T | Promise<T> {
   const { scheduler } = host;
-  if (backpressure(host, read) === undefined) {
-    if (scheduler.tryRun("read", 0)) return runAndCharge(host, read, 0);
-    if (scheduler.spentMs("read") < BYPASS_MS_MAX && read.isLight?.() === true) return runAndCharge(host, read, LIGHT_MS);
-  }
-  return enqueue(host, read);
+  if (backlogWait(host, read) !== undefined) return enqueue(host, read);
+  if (scheduler.tryRun("read", 0)) return runAndCharge(host, read);
+  const mayBypass = scheduler.spentMs("read") < BYPASS_SPENT_MS_MAX && read.isLight?.() === true;
+  return mayBypass ? runAndCharge(host, read, BYPASS_FREE_MS) : enqueue(host, read);
 }
 
-function backpressure<T>({ memoryLimits }: ReadHost, { heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
+/** Resolves when the send buffers have drained. @returns undefined if this read need not wait for that */
+function backlogWait<T>({ memoryLimits }: ReadHost, { heedsBacklog, isLight }: Read<T>): Promise<void> | undefined {
   const drained = heedsBacklog === true ? memoryLimits?.backlog?.wait() : undefined;
   return drained === undefined || isLight?.() === true ? undefined : drained;
 }
 
+/** A read that reaches the front while its response could not be sent waits outside the queue, and then joins it again. */
 async function enqueue<T>(host: ReadHost, read: Read<T>): Promise<T> {
   const { requester, isOfWrite } = read;
   for (;;) {
     const attempt = await host.scheduler.runLater("read", flowOf(requester?.source, isOfWrite), () => {
-      // The response to a write is produced as long as it might arrive.
-      if (isOfWrite === true ? requester?.isGone?.() === true : hasLeft(requester)) throw errWaitCanceled();
-      const blocked = requester?.whenReading?.() ?? backpressure(host, read);
-      return blocked === undefined ? { result: runAndCharge(host, read, 0) } : { blocked };
+      if (!awaitsResponse(requester, isOfWrite)) throw errWaitCanceled();
+      const blocked = requester?.whenReading?.() ?? backlogWait(host, read);
+      return blocked === undefined ? { result: runAndCharge(host, read) } : { blocked };
     });
     if (attempt.blocked === undefined) return attempt.result;
     await attempt.blocked;
@@ -80,7 +82,7 @@ async function enqueue<T>(host: ReadHost, read: Read<T>): Promise<T> {
 }
 
 /** @param freeMs a cost up to this is not charged */
-function runAndCharge<T>({ scheduler, memoryLimits }: ReadHost, { read, isLight, bytesOf, heedsBacklog }: Read<T>, freeMs: number): T {
+function runAndCharge<T>({ scheduler, memoryLimits }: ReadHost, { read, isLight, bytesOf, heedsBacklog }: Read<T>, freeMs = 0): T {
   const beganMs = scheduler.monotonicMs();
   let bytes = 0;
   try {
@@ -93,26 +95,7 @@ function runAndCharge<T>({ scheduler, memoryLimits }: ReadHost, { read, isLight,
     const costMs = tookMs + bytes / BYTES_PER_MS;
     if (costMs > freeMs) scheduler.charge("read", Math.min(costMs, BUDGET_MS));
     // A light read is this slow only if the process was interrupted.
-    if (tookMs >= HEAVY_MS && isLight?.() !== true) scheduler.backOff("read", HEAVY_BACKOFF_MS);
-  }
-}
-
-/** Runs a computation in time slices, each of which is scheduled as a read. @param entries how many it handles */
-export async function scheduleSteps<T>(scheduler: Scheduler, entries: number, steps: Steps<T>, isOfWrite = false): Promise<T> {
-  let isLight = entries <= FEW_ENTRIES;
-  const read = (): IteratorResult<unknown, T> => {
-    for (let count = 1, endMs = scheduler.monotonicMs() + SLICE_MS; ; count++) {
-      const step = steps.next();
-      if (step.done === true) return step;
-      if (count === SLICE_STEPS_MAX) scheduler.charge("read", SLICE_MS);
-      else if (scheduler.monotonicMs() < endMs) continue;
-      isLight = false;
-      return step;
-    }
-  };
-  for (;;) {
-    const step = await scheduleRead({ scheduler }, { read, isLight: () => isLight, isOfWrite });
-    if (step.done === true) return step.value;
+    if (tookMs >= SLOW_READ_MS && isLight?.() !== true) scheduler.backOff("read", SLOW_READ_BACKOFF_MS);
   }
 }
 

@@ -40,7 +40,7 @@ import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
 import { wantsEvents } from "./waiting.ts";
 import { CALLS, FAILOVER, REPEATS, REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
-import { scheduleSteps } from "../../scheduled-reads.ts";
+import { scheduleSteps } from "../../scheduled-steps.ts";
 import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
 import { UnitWarnings } from "./unit-warnings.ts";
 import { ForwardedRequest, forwardToLeader, inOnePiece, isForLeader } from "./at-leader.ts";

@@ -19,7 +19,7 @@ import type { JobProblem } from "../jobs/job-problems.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
-import { scheduleSteps } from "../../scheduled-reads.ts";
+import { scheduleSteps } from "../../scheduled-steps.ts";
 import { LeaderPermits } from "./leader-permits.ts";
 
 /** A background job that was denied permission. */
