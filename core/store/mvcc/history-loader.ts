@@ -27,7 +27,7 @@ export class HistoryLoader {
   #open = 0;
   #written: VersionRef[] = [];
   #freed = 0;
-  #twice = false;
+  #hasRewrites = false;
 
   /**
    * @param compacted of the versions up to this revision, only those that were visible at it count; -1 if there was no compaction
@@ -72,15 +72,15 @@ export class HistoryLoader {
   }
 
   #appendOpen(): void {
-    this.#log.append(entryOf(this.#written, null, this.#twice, this.#blocks), 0, this.#freed);
-    [this.#written, this.#freed, this.#twice] = [[], 0, false];
+    this.#log.append(entryOf(this.#written, null, this.#hasRewrites, this.#blocks), 0, this.#freed);
+    [this.#written, this.#freed, this.#hasRewrites] = [[], 0, false];
   }
 
   #addReadable(kv: ReadVersion, before: VersionRef): void {
     const replaced = before !== NO_REF && this.#blocks.isLive(before);
     if (replaced) this.#freed += this.#blocks.bytes(before);
     if (!isLive(kv)) this.#freed += versionBytes(kv);
-    this.#twice ||= isLive(kv) ? kv.version === 1 && replaced : !replaced;
+    this.#hasRewrites ||= isLive(kv) ? kv.version === 1 && replaced : !replaced;
     this.#written.push(this.#store(kv, before));
   }
 
@@ -88,7 +88,7 @@ export class HistoryLoader {
   #addAgain(kv: ReadVersion, before: VersionRef): void {
     if (!this.#blocks.isLive(before)) this.#freed -= this.#blocks.bytes(before);
     if (!isLive(kv)) this.#freed += versionBytes(kv);
-    this.#twice = true;
+    this.#hasRewrites = true;
     const added = this.#store(kv, this.#blocks.previous(before));
     const at = this.#written.lastIndexOf(before);
     assert(at >= 0, () => `a version that is replaced within revision ${kv.modRevision} is not among its changes`);

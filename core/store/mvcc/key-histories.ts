@@ -45,7 +45,7 @@ export class KeyHistories {
   }
 
   /** Like `at` for an index entry. Loads its key only if it has changed several times since the revision. */
-  atOf(leaf: LazyKeys<VersionRef>, newest: VersionRef, revision: number): VersionRef {
+  versionAt(leaf: LazyKeys<VersionRef>, newest: VersionRef, revision: number): VersionRef {
     const blocks = this.#blocks;
     if (blocks.modRevision(newest) <= revision) return newest;
     const before = blocks.previous(newest);

@@ -70,7 +70,7 @@ export function refsFor(
     const refs: VersionRef[] = [];
     let same = 0;
     for (let at = 0; at < run.length && refs.length < max && budget?.scan() !== false; at++) {
-      const ref = past === null ? run[at]! : histories.atOf(leaf, run[at]!, past);
+      const ref = past === null ? run[at]! : histories.versionAt(leaf, run[at]!, past);
       if (ref === NO_REF || !blocks.isLive(ref)) continue;
       if (hasFilter && !passesAt(blocks.createRevision(ref), blocks.modRevision(ref), request)) continue;
       refs.push(ref);

@@ -16,15 +16,15 @@ const EARLIER_MS = 2 ** 31;
 
 /** The kind byte of a revision: three flags, and the 1-based index of its v2 note's action. */
 const LISTED = 0x80;
-const TWICE = 0x40;
+const HAS_REWRITES = 0x40;
 const HAS_PREV = 0x20;
 const ACTION = 0x1f;
 const ACTIONS: readonly V2Action[] = ["set", "create", "update", "delete", "compareAndSwap", "compareAndDelete", "expire"];
 
 /** The kind byte of a revision with a single version and at most a plain note; `LISTED` for all others. */
-function kindOf({ refs, note, twice }: LoggedRevision): number {
+function kindOf({ refs, note, hasRewrites }: LoggedRevision): number {
   if (refs.length !== 1 || !(note === null || note instanceof PlainNote)) return LISTED;
-  return (twice ? TWICE : 0) | (note === null ? 0 : ACTIONS.indexOf(note.action) + 1) | (note?.hasPrev ? HAS_PREV : 0);
+  return (hasRewrites ? HAS_REWRITES : 0) | (note === null ? 0 : ACTIONS.indexOf(note.action) + 1) | (note?.hasPrev ? HAS_PREV : 0);
 }
 
 export class LogSegment {
@@ -67,7 +67,7 @@ export class LogSegment {
     if (kind === 0) return ref;
     if (kind === LISTED) return this.#listed[ref]!;
     const action = ACTIONS[(kind & ACTION) - 1];
-    return new LoggedRevision([ref], action === undefined ? null : plainNote(action, (kind & HAS_PREV) !== 0), (kind & TWICE) !== 0);
+    return new LoggedRevision([ref], action === undefined ? null : plainNote(action, (kind & HAS_PREV) !== 0), (kind & HAS_REWRITES) !== 0);
   }
 
   replace(at: number, entry: LogEntry): void {

@@ -12,13 +12,13 @@ export class LoggedRevision {
   /**
    * Whether a key was both written and deleted in this revision. Its `version` then does not show whether the key was created or deleted.
    */
-  readonly twice: boolean;
+  readonly hasRewrites: boolean;
 
   /** @param refs not copied, and updated when versions move */
-  constructor(refs: VersionRef[], note: LoggedNote | null, twice: boolean) {
+  constructor(refs: VersionRef[], note: LoggedNote | null, hasRewrites: boolean) {
     this.refs = refs;
     this.note = note;
-    this.twice = twice;
+    this.hasRewrites = hasRewrites;
   }
 }
 
@@ -26,9 +26,9 @@ export class LoggedRevision {
 export type LogEntry = VersionRef | LoggedRevision;
 
 /** Creates the log entry of a revision. @param refs not copied */
-export function entryOf(refs: VersionRef[], note: V2Note | null, twice: boolean, blocks: VersionBlocks): LogEntry {
-  if (refs.length === 1 && note === null && !twice) return refs[0]!;
-  return new LoggedRevision(refs, note === null ? null : loggedNote(note, refs, blocks), twice);
+export function entryOf(refs: VersionRef[], note: V2Note | null, hasRewrites: boolean, blocks: VersionBlocks): LogEntry {
+  if (refs.length === 1 && note === null && !hasRewrites) return refs[0]!;
+  return new LoggedRevision(refs, note === null ? null : loggedNote(note, refs, blocks), hasRewrites);
 }
 
 export const refsOf = (entry: LogEntry): readonly VersionRef[] => (entry instanceof LoggedRevision ? entry.refs : [entry]);

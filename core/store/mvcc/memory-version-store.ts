@@ -266,7 +266,7 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   get #pendingWrites(): PendingRefs {
-    return { refs: this.#pendingRefs, twice: this.#rewritten !== null };
+    return { refs: this.#pendingRefs, hasRewrites: this.#rewritten !== null };
   }
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {

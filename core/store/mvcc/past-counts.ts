@@ -24,7 +24,7 @@ const CHANGE_COST = 5;
 export interface PendingRefs {
   readonly refs: readonly VersionRef[];
   /** Whether a key was written twice. */
-  readonly twice: boolean;
+  readonly hasRewrites: boolean;
 }
 
 export class PastCounts {
@@ -48,7 +48,7 @@ export class PastCounts {
     const bounds = boundsOf(range);
     const present = this.#parts.tree.countBetween(bounds.from, bounds.to);
     let count: number;
-    if (revision - past <= present && past >= this.#parts.log.first - 1 && this.#hasFewChanges(past, revision, present, budget)) {
+    if (this.#prefersLog(past, revision, present, budget)) {
       count = present - this.#changeSince(past, range, revision, pending, budget);
     } else {
       count = this.#countAt(bounds, past, budget).count;
@@ -61,8 +61,8 @@ export class PastCounts {
 
   /** Like `count`, in steps. The store may change between steps, as long as the revision is retained. */
   *inSteps(range: KeyRange, past: number, revision: number, pending: PendingRefs): Generator<void, number, void> {
-    const soon = this.count(range, past, revision, pending, new ReadBudget(0, STEP_KEYS));
-    if (soon !== null) return soon;
+    const inOneStep = this.count(range, past, revision, pending, new ReadBudget(0, STEP_KEYS));
+    if (inOneStep !== null) return inOneStep;
     yield;
     const { from, to } = boundsOf(range);
     let total = 0;
@@ -82,7 +82,7 @@ export class PastCounts {
 
   /** Counts the keys of a range by scanning. @returns the count, and the first key beyond the budget or null */
   #countAt(bounds: KeyBounds, past: number, budget?: ReadBudget): { readonly count: number; readonly rest: Bytes | null } {
-    const { blocks, tree, histories } = this.#parts;
+    const { tree, histories } = this.#parts;
     let count = 0;
     let rest: Bytes | null = null;
     const visit = (leaf: LazyKeys<VersionRef>, newest: VersionRef): boolean => {
@@ -90,22 +90,27 @@ export class PastCounts {
         rest = leaf.keyFor(newest);
         return false;
       }
-      const ref = histories.atOf(leaf, newest, past);
-      if (ref !== NO_REF && blocks.isLive(ref)) count++;
+      if (this.#isLive(histories.versionAt(leaf, newest, past))) count++;
       return true;
     };
     tree.everyRun(bounds, (run, leaf) => run.every((newest) => visit(leaf, newest)), { withUncounted: true });
     return { count, rest };
   }
 
-  /** Whether the log is the quicker way. A few revisions can have changed all keys of the store. */
-  #hasFewChanges(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
-    const asWholeIndex = budget === undefined ? Math.max(STEP_KEYS, this.#parts.tree.size / CHANGE_COST) : Infinity;
-    const most = Math.min(CHANGES_PER_KEY * present, asWholeIndex);
-    if (budget !== undefined && revision - past > budget.scanLeft) return true; // both methods exceed the budget
+  /** Whether to correct the current count by the log, instead of scanning the range. @param present the current count */
+  #prefersLog(past: number, revision: number, present: number, budget?: ReadBudget): boolean {
+    const { log, tree } = this.#parts;
+    const revisions = revision - past;
+    const isLogged = past >= log.first - 1;
+    if (!isLogged || revisions > present) return false;
+    const exceedsBudgetEitherWay = budget !== undefined && revisions > budget.scanLeft;
+    if (exceedsBudgetEitherWay) return true; // a comparison would only add to the cost
+    const changesLikeWholeIndex = budget === undefined ? Math.max(STEP_KEYS, tree.size / CHANGE_COST) : Infinity;
+    const changesMax = Math.min(CHANGES_PER_KEY * present, changesLikeWholeIndex);
+    // A few revisions can have changed all keys of the store.
     let changes = 0;
-    for (let at = past + 1; at <= revision && changes <= most; at++) changes += refsOf(this.#parts.log.entry(at)).length;
-    return changes <= most;
+    for (let at = past + 1; at <= revision && changes <= changesMax; at++) changes += refsOf(log.entry(at)).length;
+    return changes <= changesMax;
   }
 
   /** The number of keys by which a range has grown since revision `past`. Meaningless if the budget does not suffice. */
@@ -114,7 +119,7 @@ export class PastCounts {
     // A prefix of this length decides how a key compares with the bounds.
     const prefixBytes = Math.max(range.key.length, range.end.length) + 1;
     let change = 0;
-    const add = (refs: readonly VersionRef[], twice: boolean) => {
+    const add = (refs: readonly VersionRef[], hasRewrites: boolean) => {
       if (budget?.scan(refs.length) === false) return;
       this.visited += refs.length;
       for (const ref of refs) {
@@ -123,17 +128,22 @@ export class PastCounts {
         const key = blocks.key(ref, prefixBytes);
         if (budget?.scan(costOfBytes(key.length)) === false) return;
         if (!isInRange(key, range)) continue;
-        const previous = twice ? blocks.previous(ref) : NO_REF;
-        if (!twice) change += version === 1 ? 1 : -1;
-        else change += (version > 0 ? 1 : 0) - (previous !== NO_REF && blocks.isLive(previous) ? 1 : 0);
+        const isLive = version === 1; // a deletion has version 0
+        // Unless a key was written twice, version 1 is a creation, and only a live key is deleted.
+        const wasLive = hasRewrites ? this.#isLive(blocks.previous(ref)) : !isLive;
+        change += Number(isLive) - Number(wasLive);
       }
     };
     for (let at = past + 1; at <= revision && budget?.isTooLong !== true; at++) {
       const entry = log.entry(at);
-      add(refsOf(entry), entry instanceof LoggedRevision && entry.twice);
+      add(refsOf(entry), entry instanceof LoggedRevision && entry.hasRewrites);
     }
-    add(pending.refs, pending.twice);
+    add(pending.refs, pending.hasRewrites);
     return change;
+  }
+
+  #isLive(ref: VersionRef): boolean {
+    return ref !== NO_REF && this.#parts.blocks.isLive(ref);
   }
 
   /** Verifies the cached counts. O(n). @param compacted counts before this revision are not used @throws InvariantError */

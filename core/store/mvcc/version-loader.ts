@@ -108,7 +108,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
   /** The bytes that each revision has made unreachable, starting with `firstRecord`. See `RevisionLog`. */
   readonly #freed: number[] = [];
   /** Revisions in which a key was written twice, which shows when its version number does not match the previous version. */
-  readonly #twice = new Set<number>();
+  readonly #revisionsWithRewrites = new Set<number>();
   readonly #log: RevisionLog;
   /** The version that was added last, or `NO_REF`. */
   #last = NO_REF;
@@ -232,7 +232,7 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     const replaced = before !== NO_REF && blocks.isLive(before);
     this.#freed[index]! += (replaced ? blocks.bytes(before) : 0) + (version === 0 ? bytes : 0);
     if (modRevision > this.#options.compactedRevision && (version === 0 ? !replaced : version === 1 && replaced))
-      this.#twice.add(modRevision);
+      this.#revisionsWithRewrites.add(modRevision);
   }
 
   /** Adds a key to a revision. */
@@ -269,12 +269,12 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     const written = this.#written[index];
     const sorted = written === undefined ? [] : Array.isArray(written) ? written : [written];
     const freed = this.#freed[index] ?? 0;
-    const twice = this.#twice.has(revision);
+    const hasRewrites = this.#revisionsWithRewrites.has(revision);
     this.#written[index] = undefined;
     const refs = order === null && sorted.length === 1 ? sorted : inOrder(sorted, order ?? [0]);
     if (refs === undefined) throw errMalformed(`revision ${revision} has ${sorted.length} keys, but an order for ${order?.length ?? 1}`);
     if (refs.length === 0 && revision > this.#options.compactedRevision) throw errMalformed(`revision ${revision} has no keys`);
-    this.#log.append(entryOf(refs, note, twice, this.#blocks), time, freed, author);
+    this.#log.append(entryOf(refs, note, hasRewrites, this.#blocks), time, freed, author);
   }
 
   finish(deletions?: CompactedDeletions): LoadedVersions {
