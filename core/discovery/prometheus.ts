@@ -2,7 +2,7 @@
  * Targets for Prometheus HTTP service discovery (`http_sd_configs`). Labels that begin with `__meta_` are dropped after relabelling, so
  * each user chooses which of them to keep. Source: prometheus.io/docs/prometheus/latest/http_sd
  */
-import { hasCachedJson, namesOf, cacheJson } from "../json/dense-values.ts";
+import { addFieldsInSteps } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import type { Steps } from "../flow/steps.ts";
@@ -35,16 +35,14 @@ function* labelsOf(service: string, { id, scheme, zone, version, status, tags, m
   if (version !== undefined) labels[`${META}version`] = version;
   // With a comma on both sides of each tag, a regular expression finds a whole one: .*,canary,.*
   if (tags.length > 0) labels[`${META}tags`] = `,${tags.join(",")},`;
-  const [own, added] = [Object.keys(labels), [] as string[]];
-  for (const key of namesOf(meta)) {
-    yield;
-    const [name, value] = [`${META}meta_${key.replace(/\W/g, "_")}`, meta[key]];
-    if (typeof value !== "string" && typeof value !== "number" && typeof value !== "boolean") continue;
-    if (labels[name] === undefined) added.push(name);
-    labels[name] = String(value);
-  }
-  if (hasCachedJson(meta)) yield* cacheJson(labels, own.concat(added));
+  yield* addFieldsInSteps(labels, meta, metaLabel); // an instance may have any number of these
   return labels;
+}
+
+/** @returns the name and value of the label for a field of `meta`; undefined if the field is not a scalar */
+function metaLabel(key: string, value: unknown): readonly [string, string] | undefined {
+  const isScalar = typeof value === "string" || typeof value === "number" || typeof value === "boolean";
+  return isScalar ? [`${META}meta_${key.replace(/\W/g, "_")}`, String(value)] : undefined;
 }
 
 /** The members of the cluster, which serve metrics at `/metrics`. */

@@ -69,6 +69,28 @@ export function* cacheJson(whole: object, added: readonly string[]): Steps<void>
   cache.set(whole, { names, text: isList ? `[${text}]` : `{${text}}`, isWritable: writable });
 }
 
+/**
+ * Adds a field to a small object for each field of `source`. If `source` is large enough to be cached, the result is cached too.
+ * @param convert returns the name and the value to add, or undefined to skip the field
+ */
+export function* addFieldsInSteps<T>(
+  target: Record<string, T>,
+  source: Readonly<Record<string, unknown>>,
+  convert: (name: string, value: unknown) => readonly [string, T] | undefined,
+): Steps<void> {
+  const own = Object.keys(target);
+  const added: string[] = [];
+  for (const sourceName of namesOf(source)) {
+    yield;
+    const field = convert(sourceName, source[sourceName]);
+    if (field === undefined) continue;
+    const [name, value] = field;
+    if (!Object.hasOwn(target, name)) added.push(name);
+    target[name] = value;
+  }
+  if (hasCachedJson(source)) yield* cacheJson(target, own.concat(added));
+}
+
 /** JavaScript orders integer keys first, ascending. */
 function* inPropertyOrder(added: readonly string[]): Steps<readonly string[]> {
   const [indexes, others]: [number[], string[]] = [[], []];
