@@ -1,5 +1,5 @@
 /** Cluster events, newest first: leaders, members, locks, configuration, rollouts, queues, services and alarms. */
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { isQuorateError } from "../../client/client.ts";
 import { type ApiCall, send } from "../api.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
@@ -89,32 +89,58 @@ export function Timeline({ rest }: { readonly rest: string }) {
   );
 }
 
+/** Loads the events that match a filter, and keeps them. */
+class EventLoader {
+  /** Whether the next load adds a page of older events, instead of the new ones. */
+  wantsOlder = false;
+  readonly #filter: string;
+  #known: Known | undefined;
+
+  constructor(kind: string, name: string) {
+    this.#filter = `${kind === "" ? "" : `&kind=${kind}`}${name === "" ? "" : `&name=${encodeURIComponent(name)}`}`;
+  }
+
+  call(query: string): ApiCall {
+    return { method: "GET", path: `/v1/timeline?${query}${this.#filter}` };
+  }
+
+  async load(signal: AbortSignal): Promise<Known> {
+    const known = this.#known;
+    if (known === undefined) this.#known = await this.#firstPage(signal);
+    else if (this.wantsOlder && known.next !== null) this.#known = await this.#withOlder(known, signal);
+    else this.#known = await this.#withNewer(known, signal);
+    return this.#known;
+  }
+
+  async #firstPage(signal: AbortSignal): Promise<Known> {
+    const readMs = performance.now();
+    return { ...(await send<Page>(this.call(`limit=${PAGE}`), signal)), readMs };
+  }
+
+  async #withOlder({ entries, next, readMs }: Known, signal: AbortSignal): Promise<Known> {
+    const page = await send<Page>(this.call(`limit=${PAGE}&before=${next}`), signal);
+    this.wantsOlder = false;
+    return { entries: joined(page.entries, entries), next: page.next, readMs };
+  }
+
+  async #withNewer(known: Known, signal: AbortSignal): Promise<Known> {
+    const readMs = performance.now();
+    const seconds = Math.ceil((readMs - known.readMs) / 1_000) + LATE_SECONDS;
+    const { entries } = await send<Page>(this.call(`limit=${NEW_MAX}&since=${seconds}s`), signal);
+    const mayHaveGap = entries.length >= NEW_MAX;
+    return mayHaveGap ? this.#firstPage(signal) : { ...known, entries: joined(entries, known.entries), readMs };
+  }
+}
+
 function Entries({ kind, name }: { readonly kind: string; readonly name: string }) {
   const [wanted, setWanted] = useState("");
-  const [older, setOlder] = useState(0);
-  const known = useRef<Known>();
-  const call = (more: string): ApiCall => {
-    const of = `${kind === "" ? "" : `&kind=${kind}`}${name === "" ? "" : `&name=${encodeURIComponent(name)}`}`;
-    return { method: "GET", path: `/v1/timeline?${more}${of}` };
+  const [loader] = useState(() => new EventLoader(kind, name));
+  const [olderRequests, setOlderRequests] = useState(0);
+  const showOlder = (): void => {
+    loader.wantsOlder = true;
+    setOlderRequests(olderRequests + 1);
   };
-  /** Number of older pages that `known` has. */
-  const pages = useRef(0);
-  const load = async (signal: AbortSignal): Promise<Known> => {
-    const readMs = performance.now();
-    const before = known.current;
-    if (before !== undefined && before.next !== null && pages.current < older) {
-      const page = await send<Page>(call(`limit=${PAGE}&before=${before.next}`), signal);
-      pages.current = older;
-      return (known.current = { ...page, entries: [...before.entries, ...page.entries], readMs: before.readMs });
-    }
-    if (before !== undefined) {
-      const seconds = Math.ceil((readMs - before.readMs) / 1_000) + LATE_SECONDS;
-      const page = await send<Page>(call(`limit=${NEW_MAX}&since=${seconds}s`), signal);
-      if (page.entries.length < NEW_MAX) return (known.current = { ...before, entries: joined(page.entries, before.entries), readMs });
-    }
-    return (known.current = { ...(await send<Page>(call(`limit=${PAGE}`), signal)), readMs });
-  };
-  const polled = usePoll(load, EVERY_MS, "", older);
+  const polled = usePoll((signal) => loader.load(signal), EVERY_MS, "", olderRequests);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "the timeline");
   const text = wanted.toLowerCase();
@@ -124,7 +150,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
       {error !== undefined && !(isQuorateError(error) && error.reason === "compacted") && <Failure error={error} />}
       <Filter label="Name, text or user" value={wanted} onInput={setWanted}>
         <span class="apart">
-          <AsCurl call={call(`limit=${PAGE}`)} />
+          <AsCurl call={loader.call(`limit=${PAGE}`)} />
         </span>
       </Filter>
       {value.entries.every(({ kind }) => CLUSTER_KINDS.has(kind)) && <OtherStores />}
@@ -145,7 +171,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
       )}
       {value.next !== null && (
         <div class="bar">
-          <button onClick={() => setOlder(older + 1)}>Show earlier</button>
+          <button onClick={showOlder}>Show earlier</button>
         </div>
       )}
     </>
@@ -154,7 +180,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
 
 const keyOf = ({ time, kind, name, text }: Entry): string => JSON.stringify([time, kind, name, text]);
 
-/** Prepends new entries, without duplicates. */
+/** Merges entries into those loaded before, without duplicates. */
 function joined(fresh: readonly Entry[], before: readonly Entry[]): readonly Entry[] {
   const existing = new Set(before.map(keyOf));
   const added = fresh.filter((one) => !existing.has(keyOf(one)));

@@ -40,6 +40,21 @@ export function daySuite(lab: () => ConsoleLab): void {
       expect(page.url()).toMatch(/\/console\/past\?at=\d+$/);
     });
 
+    test("the timeline adds a page of older events on request", async () => {
+      const { page } = lab();
+      const pageOf = (time: number, next: number | null) => ({ entries: [{ time, kind: "lock", name: "a", text: `at ${time}` }], next });
+      await page.route(/\/v1\/timeline\?/, (route) => {
+        const wantsOlder = new URL(route.request().url()).searchParams.get("before") === "2000";
+        return route.fulfill({ json: wantsOlder ? pageOf(1_000, null) : pageOf(2_000, 2_000) });
+      });
+      await lab().open("timeline");
+      const button = page.getByRole("button", { name: "Show earlier" });
+      await button.click();
+      await button.waitFor({ state: "detached" });
+      const rows = page.getByRole("list", { name: "What happened" }).getByRole("listitem");
+      expect(await rows.allTextContents()).toEqual([expect.stringContaining("at 2000"), expect.stringContaining("at 1000")]);
+    });
+
     test("schedules show their next and last run, and can be run now", async () => {
       const { page } = lab();
       const put = (name: string, body: object): Promise<Response> =>
