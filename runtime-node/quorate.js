@@ -26,7 +26,7 @@ if (isBefore(22, 18)) {
 const { useOneArena } = await import("./one-arena.js");
 useOneArena();
 
-// These versions lack features that 22.18 has. Earlier releases accepted them, so they are not refused.
+// These versions lack features that 22.18 has. Releases before 0.7 accepted them, so they are not refused.
 const isUnsupported = major > 22 && isBefore(24, 3);
 const isNode = process.versions.deno === undefined && process.versions.bun === undefined;
 if (isNode && isUnsupported) console.error(`Warning: ${mismatch()}`);

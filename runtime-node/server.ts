@@ -139,7 +139,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   }
 }
 
-/** Ignored middleware could leave the store unprotected. Unknown settings only get a warning, because earlier releases accepted them. */
+/** Ignored middleware could leave the store unprotected. Unknown settings only get a warning, because releases before 0.3 accepted them. */
 function checkArguments(given: Partial<Settings>, options: AppOptions, logger: Logger): void {
   for (const name of Object.keys(given)) {
     if (APP_OPTIONS.includes(name)) throw new ConfigError(`"${name}" belongs in the second argument: startServer(settings, { ${name} })`);

@@ -40,7 +40,7 @@ export class QuorateDirectory {
     // A snapshot contains the cluster ID of its namespace, but not the name. Rows outlast the namespace, as its snapshots do.
     this.#sql.exec("CREATE TABLE IF NOT EXISTS cluster_ids (id TEXT NOT NULL PRIMARY KEY, name TEXT NOT NULL) WITHOUT ROWID");
     this.#sql.exec("CREATE TABLE IF NOT EXISTS beginning (was_open INTEGER NOT NULL)");
-    // Earlier releases allowed anonymous access. Existing deployments keep it, also for new namespaces.
+    // Releases before 0.2 allowed anonymous access. Existing deployments keep it, also for new namespaces.
     this.#sql.exec("INSERT INTO beginning (was_open) SELECT EXISTS (SELECT 1 FROM namespaces) WHERE NOT EXISTS (SELECT 1 FROM beginning)");
   }
 
@@ -66,7 +66,7 @@ export class QuorateDirectory {
     return Response.json({ namespaces, more: rows.length > limit });
   }
 
-  /** @param clusterId null from an object that runs an earlier release */
+  /** @param clusterId null from an object that runs a release before 0.4 */
   #add(name: string, clusterId: string | null): void {
     this.#sql.exec("INSERT OR IGNORE INTO namespaces (name, since) VALUES (?, ?)", name, Date.now());
     if (clusterId !== null) this.#sql.exec("INSERT OR IGNORE INTO cluster_ids (id, name) VALUES (?, ?)", clusterId, name);

@@ -268,7 +268,7 @@ export class NamespaceMember {
     const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
     const initial = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
     writeMetadata(this.#storage.sql, "birth", JSON.stringify(initial));
-    // Namespaces of earlier releases lack this entry, and allow anonymous access.
+    // Namespaces of releases before 0.2 lack this entry, and allow anonymous access.
     if (!isOpen) writeMetadata(this.#storage.sql, "closed", "yes");
     this.#isClosed = !isOpen;
     return initial;
@@ -508,7 +508,7 @@ export class NamespaceMember {
     const { quotaBytes, ...others } = limits;
     this.#storage.transactionSync(() => {
       if (!this.exists) markCreated(sql);
-      // Earlier releases read the quota from a row of its own.
+      // Releases before 0.3 read the quota from a row of its own.
       if (quotaBytes === null) removeMetadata(sql, "quota");
       else writeMetadata(sql, "quota", String(quotaBytes));
       writeMetadata(sql, "limits", JSON.stringify(others));
@@ -540,7 +540,7 @@ function checkProgressIn(sql: ClosableDatabase["sql"]): ProgressStorage {
 }
 
 /**
- * A new namespace starts at the newest state-machine version, because no earlier release can open its tables anyway.
+ * A new namespace starts at the newest state-machine version, because no release before 0.3 can open its tables anyway.
  * @param revision at which it starts, if its name was used before
  */
 function openState(db: ClosableDatabase, revision: number | undefined): SqlStateStorage {

@@ -180,7 +180,7 @@ export class QuorateNamespace {
       const onReplacing = (): void => void (this.#isReplaced = true);
       const target = { member: open.member, storage: this.#state.storage, onReplacing, onReplaced: () => this.#restart(), audit };
       if (part === "/backups") return administerBackups(request, target);
-      // Earlier releases listed namespaces without the cluster ID, by which a restore recognises the file.
+      // Releases before 0.4 listed namespaces without the cluster ID, by which a restore recognises the file.
       if (part === "/snapshot" && method === "GET" && open.member.exists) await this.#register(open);
       if (change?.op === "delete") await this.#listing; // which must reach the directory first
       if (this.#isReplaced) return replaced();

@@ -86,7 +86,7 @@ describe.each([
     }
   });
 
-  test("a snapshot for earlier releases keeps hash and size, and its reader reports the gap until the next compaction", async () => {
+  test("a snapshot for releases before 0.3 keeps hash and size, and its reader reports the gap until the next compaction", async () => {
     const state = create();
     const events = fill(state, { rules: ROW_STATE_VERSION });
     expect(watched(state)).toEqual(events);

@@ -55,7 +55,7 @@ test.each([
   expect((db.rowsWritten - before) / puts).toBeLessThanOrEqual(1.2);
 });
 
-test("during the upgrade hold, a put writes four rows as in earlier releases", () => {
+test("during the upgrade hold, a put writes four rows as in releases before 0.3", () => {
   const { db, apply } = metered(rowStorage());
   const before = db.rowsWritten;
   for (const key of ["a", "a"]) apply(put(key));

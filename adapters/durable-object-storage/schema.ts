@@ -1,5 +1,5 @@
 /**
- * The SQLite tables in which a Durable Object keeps a namespace, in the paged format and in the row format of earlier releases. See
+ * The SQLite tables in which a Durable Object keeps a namespace, in the paged format and in the row format of releases before 0.3. See
  * docs/formats/tables.md. Numbers are below 2^53, because the platform passes doubles; IDs of leases are decimal text.
  */
 import { QuorateError } from "../../core/errors.ts";
@@ -70,7 +70,7 @@ export function dropRowTables(sql: SqlDatabase): void {
   removeMetadata(sql, "totals");
 }
 
-/** Creates the tables of the paged format, without entries. From now on, earlier releases refuse the object. */
+/** Creates the tables of the paged format, without entries. From now on, releases before 0.3 refuse the object. */
 export function createPageTables(sql: SqlDatabase): void {
   for (const table of PAGE_TABLES) sql.exec(table);
   sql.exec("INSERT INTO pages (start, entries, bytes, body) VALUES (CAST(? AS BLOB), 0, 0, x'')", FIRST_KEY);
@@ -87,7 +87,7 @@ export function resetToRows(sql: SqlDatabase): void {
   writeMetadata(sql, BOUNDARY, JSON.stringify(FIRST_KEY));
 }
 
-/** Initializes an empty database in the row format, as earlier releases did. */
+/** Initializes an empty database in the row format, as releases before 0.3 did. */
 export function createRowFormat(sql: SqlDatabase): void {
   for (const table of [FACTS, ...ROW_TABLES]) sql.exec(table);
   writeShortMetadata(sql, "format", FORMAT);

@@ -26,7 +26,7 @@ export interface SessionTotals {
   readonly next: number;
   /** Rows before this position have no stored result. */
   readonly bare: number;
-  /** Number of request-ID sessions. Absent if an earlier release has written the totals. */
+  /** Number of request-ID sessions. Absent if a release before 0.3 has written the totals. */
   readonly requests?: number;
   /** Lower bound for the positions of request-ID sessions. */
   readonly requestsFrom?: number;

@@ -23,7 +23,7 @@ interface Totals {
   readonly sessions: SessionTotals;
   /** The state-machine version (core/store/state-machine-version.ts). Absent for version 1. */
   readonly rules?: number;
-  /** The highest version that the writing release supports, and since when. Earlier releases drop the field, revealing a downgrade. */
+  /** The highest version that the writing release supports, and since when. Releases before 0.2 drop the field, revealing a downgrade. */
   readonly known?: SupportedVersion;
 }
 

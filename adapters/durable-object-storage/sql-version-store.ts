@@ -330,7 +330,7 @@ export class SqlVersionStore implements StateVersions {
   }
 
   get lacksCompactedDeletions(): boolean {
-    // Earlier releases did not flag partial restores, but a revision without keys must have lost its deletions.
+    // Releases before 0.3 did not flag partial restores, but a revision without keys must have lost its deletions.
     return this.#partial === this.#compacted || this.#stored(this.#compacted)?.keys.length === 0;
   }
 

@@ -165,7 +165,7 @@ export class Tables {
     }
   }
 
-  /** Whether earlier releases already refuse the tables. */
+  /** Whether releases before 0.3 already refuse the tables. */
   get hasPagedFormat(): boolean {
     return this.#hasPagedFormat;
   }
@@ -175,7 +175,7 @@ export class Tables {
     return this.#boundary !== END_KEY;
   }
 
-  /** Moves the next entries from rows to pages, in a transaction of its own. After the first step, earlier releases refuse the tables. */
+  /** Moves the next entries from rows to pages, in one transaction. After the first step, releases before 0.3 refuse the tables. */
   migrateStep(entriesMax = STEP_ENTRIES): void {
     this.#checkOpen();
     if (!this.hasRows) return;

@@ -213,7 +213,7 @@ export class FileLogStorage implements LogStorage {
     if (latest.isCopy && (found.isCopy || startId !== undefined)) await this.#latest.forgetCopy();
     const next = { identity: this.#identity, boot: this.#boot, batches: this.#nextNumber - 1 };
     const originWritten = writeOriginFile(fileSystem, this.#directory, this.#origin);
-    // For a copy, the order matters: an identity that is newer than the origin counts as written by an earlier release.
+    // For a copy, the order matters: an identity that is newer than the origin counts as written by a release before 0.2.
     if (settled.hard.amnesiac === true) await originWritten;
     await Promise.all([originWritten, writeIdentityFile(fileSystem, this.#directory, next)]);
     return settled;

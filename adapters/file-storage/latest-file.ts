@@ -8,7 +8,7 @@
  *     crc32 9128f54d                   (of all bytes before this line)
  *
  * While the member writes to its log, this file is replaced again and again, so the text in an older copy names a file that no longer
- * exists. It is not synced: if it is lost with the power, it proves nothing. Earlier releases ignore it.
+ * exists. It is not synced: if it is lost with the power, it proves nothing. Releases before 0.2 ignore it.
  */
 import { crc32 } from "node:zlib";
 import type { FileSystem } from "./file-system.ts";

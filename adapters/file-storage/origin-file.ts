@@ -11,8 +11,8 @@
  *     intact                           (only in a copy of such a directory, until the member votes again)
  *     crc32 9128f54d                   (of all bytes before this line)
  *
- * It is replaced as a whole at each start and after a clean stop. Earlier releases ignore it. Their starts show as a higher boot number in the
- * identity.
+ * It is replaced as a whole at each start and after a clean stop. Releases before 0.2 ignore it. Their starts show as a higher boot number
+ * in the identity.
  */
 import { crc32 } from "node:zlib";
 import type { Start } from "../../core/replica/log-storage-port.ts";
@@ -68,7 +68,7 @@ export function openOrigin(
   const isUsed = origin.starts.length > 0 || origin.boot === 0;
   const isCopied = (isCopy || isLogCopy) && !isNew && isUsed;
   const amnesiac = isCopied || wasAmnesiac;
-  // If the boot number of the identity is higher, an earlier release, which does not write this file, has used the directory since.
+  // If the boot number of the identity is higher, a release before 0.2, which does not write this file, has used the directory since.
   const isCurrent = origin.boot >= boot - 1;
   // If only the log was copied, the time of the copy is unknown.
   const isComplete = isCurrent && (isCopied ? isCopy && origin.stopped : origin.intact);
@@ -128,7 +128,7 @@ export interface FoundOrigin {
   readonly damage: string | null;
 }
 
-/** For a directory without this file, which is new, or was only used by earlier releases. */
+/** For a directory without this file, which is new, or was only used by releases before 0.2. */
 export const NOTHING_FOUND: FoundOrigin = { origin: { boot: 0, starts: [], stopped: false, intact: false }, isCopy: false, damage: null };
 
 /** Examines a directory that was only used by releases without this file. Only some tools leave a trace when they copy it. */

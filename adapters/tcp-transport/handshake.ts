@@ -6,7 +6,7 @@ import * as z from "zod/mini";
 
 const decimal = z.string().check(z.regex(/^\d{1,20}$/));
 
-/** The latest starts recorded on the sender's disk: see `PeerClaim`. Earlier releases neither send nor read them. */
+/** The latest starts recorded on the sender's disk: see `PeerClaim`. Releases before 0.2 neither send nor read them. */
 const starts = z.optional(
   z.array(z.object({ boot: z.int().check(z.nonnegative()), id: z.int().check(z.nonnegative()) })).check(z.maxLength(64)),
 );

@@ -375,7 +375,7 @@ describe("TcpTransport", () => {
     const two = await start("2");
     one.transport.setPeers([two.address()]);
     await expect.poll(() => one.transport.stats()[0]?.connected).toBe(true);
-    // Older versions send no offset and always start at the beginning.
+    // Builds before 0.1 send no offset and always start at the beginning.
     const send = Link.prototype.send;
     const older = vi.spyOn(Link.prototype, "send").mockImplementation(function (this: Link, value: unknown) {
       const { at: _, ...frame } = value as { at?: number };

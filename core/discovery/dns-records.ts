@@ -50,7 +50,7 @@ export function* recordsOf(
     });
     const label = owners.get(id.toLowerCase()) === id ? id.toLowerCase() : hashedLabel(id);
     take(recordAt(label, host));
-    // Earlier releases gave an id with capitals only this name.
+    // Releases before 0.3 gave an id with capitals only this name.
     if (wanted === "instance" && label !== id) take(recordAt(hashedLabel(id), host));
     // CoreDNS ignores the text of a record with a host, so the text gets its own record, under a name that cannot be queried.
     take(recordAt(`${label}:text`, { text: textOf(instance), ttl: TTL_SECONDS }));

@@ -263,7 +263,7 @@ describe("Replica on RaftConsensus", () => {
     expect([revision, result.deleted]).toEqual([3, keys.length]);
     expect(result.prev.map(({ key }) => key)).toEqual(keys);
     expect(answers).toEqual([{ applied: null, index: expect.any(Number) as number }]);
-    // An earlier release does not send `withLong`, and gets the whole result.
+    // A release before 0.2 does not send `withLong`, and gets the whole result.
     const data = encodeCommand({ ...remove, key: ascii("none"), time: 0 });
     expect(await cluster.during(call(follower, { propose: data }))).toMatchObject({ applied: { result: { deleted: 0, prev: [] } } });
   });
@@ -670,7 +670,7 @@ describe("Replica on RaftConsensus", () => {
     const [a, b] = others(leader);
     const { consensus } = cluster.members.get(leader)!;
     const change = consensus.changeMembership.bind(consensus);
-    // An earlier release stores only what it knows.
+    // A release before 0.2 stores only what it knows.
     consensus.changeMembership = ({ add = [] }) =>
       change({ add: add.map((one) => ({ ...one, meta: formatMemberMeta({ ...parseMemberMeta(one.meta), ...dropped }) })) });
     const asked = [a!, b!].map((id) => vi.spyOn(cluster.members.get(id)!.consensus, "callLeader"));
@@ -700,7 +700,7 @@ describe("Replica on RaftConsensus", () => {
 
   test.each([
     ["every member of a new cluster stores when it was founded", undefined],
-    ["a member that first starts after one of an earlier release does not make the cluster a new one", { boot: 1 }],
+    ["a member that first starts after one of a release before 0.4 does not make the cluster a new one", { boot: 1 }],
     ["a cluster that was recovered from one without a history budget does not count as newly founded", { predatesBudget: true }],
   ])("%s", async (_, earlier) => {
     const isOld = earlier !== undefined;

@@ -86,15 +86,15 @@ export interface MemberMeta {
   readonly boot?: number;
   /** See `Identity.diskId`. A different value reveals that the member has lost acknowledged data. */
   readonly diskId?: string;
-  /** See `Consensus.startId`. Undefined if the member, or the leader that stored this, runs a release that does not know it. */
+  /** See `Consensus.startId`. Undefined if the member, or the leader that stored this, runs release 0.1. */
   readonly start?: number | undefined;
   /** The newest state-machine version that this member supports. Undefined as for `start`. */
   readonly rules?: number | undefined;
   /** When the member first published this version, by the store's clock; `ALWAYS` if that was at its first start. A downgrade resets it. */
   readonly rulesSince?: number | undefined;
-  /** Whether the member enforces the revocations of derived tokens. Undefined as for `start`. */
+  /** Whether the member enforces the revocations of derived tokens. Undefined if it, or the leader that stored this, is before 0.7. */
   readonly revokesDerived?: boolean | undefined;
-  /** When the cluster first started, by the store's clock. Undefined if a release without the history budget founded it. */
+  /** When the cluster first started, by the store's clock. Undefined if a release before 0.4 founded it. */
   readonly foundedAt?: number | undefined;
   /** Set by `--force-new-cluster` if the old cluster had no `foundedAt`, so that the new one gets none. Removed at the first start. */
   readonly predatesBudget?: boolean | undefined;

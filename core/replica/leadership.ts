@@ -66,7 +66,7 @@ export class Leadership {
   #bytes = 0;
   /** The first tick since the leader was lost, on the monotonic clock; Infinity while there is one. */
   #leaderlessSinceMs = Infinity;
-  /** The last term whose leader runs a release that lacks the calls of `callIfSupported`. */
+  /** The last term whose leader runs a release before 0.7, which lacks the calls of `callIfSupported`. */
   #termOfEarlierRelease: Term | null = null;
   readonly #leaderlessListeners = new Set<() => void>();
 
@@ -154,7 +154,7 @@ export class Leadership {
     }
   }
 
-  /** Like `call`, for the calls that e37e182e and earlier releases lack. @returns undefined if the leader runs one; nothing was done */
+  /** Like `call`, for the calls that releases before 0.7 lack. @returns undefined if the leader runs one; nothing was done */
   async callIfSupported(...call: Parameters<Leadership["call"]>): Promise<unknown> {
     const term = this.#term;
     if (term === this.#termOfEarlierRelease) return undefined;

@@ -62,7 +62,7 @@ export async function beginLog(
 }
 
 /**
- * Converts a log that a single member wrote without Raft (`Solo`, or a release before clusters). It contains no configuration, and all its
+ * Converts a log that a single member wrote without Raft (`Solo`, or a build before 0.1). It contains no configuration, and all its
  * entries are committed. The result is the log of a cluster with one member.
  * @returns what to append; null if the log does not need this
  */

@@ -1,6 +1,6 @@
 /**
  * The diagnostics that a member returns for the peer request `{ facts: true }`, so that any member can report on all, even without a
- * leader. Older releases refuse the request.
+ * leader. Releases before 0.2 refuse the request.
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { SharedSettings } from "./shared-settings.ts";
@@ -12,7 +12,7 @@ export interface CertificateExpiry {
   readonly subject: string;
   /** In milliseconds since 1970. */
   readonly expiresAt: number;
-  /** Why the changed files of this certificate are not in use. Earlier releases omit it. */
+  /** Why the changed files of this certificate are not in use. Releases before 0.6 omit it. */
   readonly refused?: string | undefined;
   /** For authorities, the setting with their revocation lists, and the first `nextUpdate` in it. Earlier releases omit it. */
   readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
@@ -74,21 +74,21 @@ export interface MemberFacts {
   readonly slowestWriteMs: number;
   /** See `MemberStatus.problems`. */
   readonly problems: readonly string[];
-  /** The certificates in use. Earlier releases omit them. */
+  /** The certificates in use. Releases before 0.3 omit them. */
   readonly certificates?: readonly CertificateExpiry[];
-  /** Whether it recognises idempotency keys whose fingerprint includes headers. Earlier releases omit it. */
+  /** Whether it recognises idempotency keys whose fingerprint includes headers. Releases before 0.4 omit it. */
   readonly fingerprintsHeaders?: boolean;
-  /** Whether it leaves requests that would compete for a key to the leader. Earlier releases omit it. */
+  /** Whether it leaves requests that would compete for a key to the leader. Releases before 0.7 omit it. */
   readonly forwardsRequests?: boolean;
-  /** What it has seen while it leads. Earlier releases omit it. */
+  /** What it has seen while it leads. Releases before 0.4 omit it. */
   readonly jobProblems?: readonly JobFact[];
-  /** The apps and services (see `refusedName`) whose revoked token it has recently refused. Earlier releases omit it. */
+  /** The apps and services (see `refusedName`) whose revoked token it has recently refused. Releases before 0.6 omit it. */
   readonly refusedApps?: readonly string[];
   /** Releases before 0.9 omit it. */
   readonly unmetDemand?: readonly UnmetDemand[];
   /** Only of users that have sent it a token. Releases before 0.9 omit it. */
   readonly tokenProblems?: readonly TokenProblem[];
-  /** Earlier releases omit this and the following fields. */
+  /** Releases before 0.5 omit this and the following fields. */
   readonly settings?: SharedSettings;
   /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */
   readonly leases?: { readonly used: number; readonly max: number; readonly top?: { readonly namespace: string; readonly used: number } };

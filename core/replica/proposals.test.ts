@@ -224,7 +224,7 @@ describe("on a follower", () => {
 
 test.each([
   ["a leader that has entries to apply", true],
-  ["the follower of an earlier release", false],
+  ["the follower of a release before 0.7", false],
 ])("%s checks the expected keys of a lease after a read barrier", async (_, leading) => {
   const { keyspace, log, call, start } = createProposals({ leading });
   const keys = [ascii("lock")];

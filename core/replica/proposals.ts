@@ -133,7 +133,7 @@ export class Proposals {
 
   /**
    * Proposes an encoded command that another member has forwarded.
-   * @param withLong whether to return large results too, which earlier releases need
+   * @param withLong whether to return large results too, which releases before 0.2 need
    * @returns undefined if this member does not lead; nothing was proposed
    */
   async answer(data: Uint8Array, withLong: boolean, expectedKeys?: readonly string[]): Promise<Forwarded | undefined> {

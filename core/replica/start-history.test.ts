@@ -13,8 +13,8 @@ test.each([
   ["a later start that does not know the published one", { boot: 3, start: 999 }, 4, starts(2, 3, 4), true],
   ["more starts since than the disk remembers", { boot: 3, start: 103 }, 20, starts(13, 14, 20), false],
   ["a copy that claims nothing", { boot: 3, start: 999 }, 1_000_000, starts(1_000_000), false],
-  ["a member of an earlier release", { boot: 3, start: 103 }, 4, undefined, false],
-  ["published by an earlier release", { boot: 3 }, 4, starts(2, 4), false],
+  ["a member of a release before 0.2", { boot: 3, start: 103 }, 4, undefined, false],
+  ["published by a release before 0.2", { boot: 3 }, 4, starts(2, 4), false],
 ])("forgetsStart(): %s", (_what, meta, boot, claimed, forgets) => {
   expect(forgetsStart({ ...META, ...meta }, boot, claimed)).toBe(forgets);
 });
@@ -24,7 +24,7 @@ test("publisher() identifies the start that published the values in the configur
   expect(own.publisher(META)).toBe("earlier");
   expect(own.publisher({ ...META, boot: 3, start: 103 })).toBe("earlier");
   expect(own.publisher({ ...META, boot: 4, start: 104 })).toBe("this");
-  expect(own.publisher({ ...META, boot: 4 })).toBe("this"); // by a leader of an earlier release
+  expect(own.publisher({ ...META, boot: 4 })).toBe("this"); // by a leader of a release before 0.2
   expect(own.publisher({ ...META, boot: 4, start: 5 })).toBe("other");
   expect(own.publisher({ ...META, boot: 5 })).toBe("other");
 });

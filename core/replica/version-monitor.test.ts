@@ -102,7 +102,7 @@ test("the hold time continues when the leader changes or restarts", () => {
 });
 
 test.each<[string, () => void]>([
-  ["has an earlier release, even a learner", () => (members[3]!.meta = { boot: 2 })],
+  ["has release 0.1, even a learner", () => (members[3]!.meta = { boot: 2 })],
   ["does not run", () => (members[2]!.active = false)],
   ["has never been started", () => (members[2]!.meta = {})],
   ["was restarted and has not said yet which release it runs", () => (members[2]!.boot = 3)],

@@ -35,7 +35,7 @@ function shortened(text: string, lengthMax: number): string {
   return cut.includes(SEPARATOR) ? cut.replaceAll(SEPARATOR, " ") : cut;
 }
 
-/** @returns null if nothing is known: the store made the change by itself, or an earlier release did */
+/** @returns null if nothing is known: the store made the change by itself, or a release before 0.2 did */
 export function parseAuthor(text: Bytes): Author | null {
   if (text === EMPTY) return null;
   const [user = "", token = "", address = "", request = ""] = utf8Decode(text).split(SEPARATOR);

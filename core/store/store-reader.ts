@@ -75,7 +75,7 @@ export class StoreReader implements StoreView {
     return this.state.isPersistent;
   }
 
-  /** A state in persistent storage has no log that an earlier release could read, and every release can read the sessions that result. */
+  /** A state in persistent storage has no log that a release before 0.3 could read, and every release can read the sessions that result. */
   get recordsRequests(): boolean {
     return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;
   }

@@ -150,8 +150,8 @@ function split(token: string): { blocks: string[]; signature: Bytes } {
 }
 
 /**
- * Two holders with the same restriction must not get the same token, or either could revoke the other's. Members of earlier releases refuse
- * a block with an unknown field, but JSON may end with whitespace.
+ * Two holders with the same restriction must not get the same token, or either could revoke the other's. Members of releases before 0.7
+ * refuse a block with an unknown field, but JSON may end with whitespace.
  */
 function randomWhitespace(): string {
   // oxlint-disable-next-line no-restricted-properties -- the holder of a token calls `attenuate` without a client or a host

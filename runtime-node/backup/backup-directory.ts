@@ -44,7 +44,7 @@ function remedyFor(error: unknown, directory: string, isService: boolean): strin
 }
 
 /**
- * Fails every backup, so that the log and the alert report the mistake. The member is not refused, because earlier releases started with
+ * Fails every backup, so that the log and the alert report the mistake. The member is not refused, because releases before 0.8 started with
  * such a directory, and an upgrade must not stop it.
  */
 class PrivateTmpStorage extends DirectoryStorage {

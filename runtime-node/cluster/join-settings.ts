@@ -15,7 +15,7 @@ export async function checkJoinSettings(cluster: Cluster, settings: Settings, lo
   const { members } = await cluster
     .v1<IncidentReport>("GET", "/v1/incident?brief")
     .catch((error: unknown): Pick<IncidentReport, "members"> => {
-      // An earlier release may not know this request.
+      // Release 0.1 does not know this request.
       if (isQuorateError(error) && (error.code === "notFound" || error.reason === "badField")) return { members: [] };
       throw error;
     });

@@ -270,7 +270,7 @@ test("variables of etcd are read where ours are not set", () => {
   });
 });
 
-test("a directory in a variable that earlier releases did not read does not hide the data that they wrote", () => {
+test("a directory in a variable that releases before 0.2 did not read does not hide the data that they wrote", () => {
   const before = process.cwd();
   process.chdir(tempDir("moved"));
   try {

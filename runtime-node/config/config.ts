@@ -196,13 +196,13 @@ export function etcdVariables(environment: Readonly<Record<string, string | unde
   return { taken, ignored };
 }
 
-/** @throws ConfigError if an earlier release has used another directory with the same variables */
+/** @throws ConfigError if a release before 0.2 has used another directory with the same variables */
 function checkMoved(variable: string, written: string, path: string): void {
   const usual = defaultOf("data-dir")!;
-  // Earlier releases did not read this variable, and used the usual directory.
+  // Releases before 0.2 did not read this variable, and used the usual directory.
   if (variable.startsWith("ETCD_") && existsSync(usual) && resolve(path) !== resolve(usual))
     throw new ConfigError(`${variable} is ${path}, but there is data in ${resolve(usual)}: choose one with --data-dir`);
-  // Earlier releases treated quotes around the value as part of the path.
+  // Releases before 0.2 treated quotes around the value as part of the path.
   if (written === path || !existsSync(written)) return;
   throw new ConfigError(`there is a directory ${written}, with quotes in its name, for which ${variable} stood: move it to ${path}`);
 }

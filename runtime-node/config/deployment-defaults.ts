@@ -11,7 +11,7 @@ export function defaultVariableOf(name: SettingName): string {
 }
 
 /**
- * Whether a member's data is in the default directory instead of the configured one. The image and the unit of earlier releases overrode
+ * Whether a member's data is in the default directory instead of the configured one. The image and the unit of releases before 0.8 overrode
  * the settings file and `ETCD_DATA_DIR`.
  * @param source the line or variable that has `configured`
  * @throws ConfigError if both have data, because either may be outdated, or if the default directory cannot be read

@@ -26,7 +26,7 @@ export const NEW_CLUSTER_FOLDER = "new-cluster";
 
 const isOurs = (name: string): boolean => MEMBER_FILES.includes(name) || LOCK_FILES.includes(name);
 
-/** Where earlier releases built a restored directory. */
+/** Where releases before 0.3 built a restored directory. */
 const formerPartOf = (directory: string): string => `${directory}.part`;
 
 /**
@@ -59,7 +59,7 @@ export async function removeRestoreFolder(directory: string): Promise<void> {
 }
 
 /**
- * Removes what an interrupted restore of an earlier release left next to the directory.
+ * Removes what an interrupted restore of a release before 0.3 left next to the directory.
  * @throws QuorateError `locked` if such a restore is in progress; `exists` if it contains files that no data directory has
  */
 export async function removeFormerPart(fileSystem: FileSystem, directory: string): Promise<void> {

@@ -193,7 +193,7 @@ test("in a mount point too, a flag left on the command line does not remove memb
   await expect(forceNewCluster(options)).rejects.toThrow(`move ${join(dataPath, "before-1234")} away first`);
 });
 
-test("a swap of whole directories, which an earlier release left unfinished, is finished", async () => {
+test("a swap of whole directories, which a release before 0.3 left unfinished, is finished", async () => {
   await survivor(1, 2);
   renameSync(dataPath, `${dataPath}.new-cluster`);
   expect([await finishNewCluster(dataPath, fileSystem), names()]).toEqual([true, ["data"]]);

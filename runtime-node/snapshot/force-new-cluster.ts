@@ -79,7 +79,7 @@ export type ForcedNewCluster =
  */
 export async function finishNewCluster(directory: string, fileSystem: FileSystem): Promise<boolean> {
   const { dataPath, ready } = namesOf(directory);
-  // Earlier releases swapped whole directories.
+  // Releases before 0.3 swapped whole directories.
   const beside = `${dataPath}.new-cluster`;
   if (!existsSync(dataPath) && existsSync(beside)) await renameDurably(fileSystem, beside, dataPath);
   else if (existsSync(ready)) await whileLocked(fileSystem, dataPath, () => swap(dataPath, fileSystem));

@@ -60,7 +60,7 @@ export async function startMiniflare(options: MiniflareOptions): Promise<Minifla
 }
 
 /**
- * Links miniflare's fixed folder names to the folders in which earlier releases and plain workerd keep their data.
+ * Links miniflare's fixed folder names to the folders in which releases before 0.7 and plain workerd keep their data.
  * @returns the folder with the links
  */
 function linkDataFolders(directory: string): string {

@@ -109,11 +109,11 @@ test.each([
   expect(await statuses(issued)).toEqual([401]);
 });
 
-test("a member of an earlier release prevents only the revocation of a derived token", async () => {
+test("a member of a release before 0.7 prevents only the revocation of a derived token", async () => {
   const self = member.members()[0]!;
   vi.spyOn(member, "members").mockReturnValue([self, { ...self, id: "77", name: "m2", ignoresDerivedRevocations: true }]);
   const token = await derive();
-  await expect(revoke(token)).rejects.toThrow("the member m2 may run an earlier release");
+  await expect(revoke(token)).rejects.toThrow("the member m2 may run a release before 0.7");
   expect(await statuses(issued, token)).toEqual([200, 200]);
   await revoke(issued);
   await revoke(token);

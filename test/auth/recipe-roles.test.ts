@@ -223,7 +223,7 @@ describe("idempotency keys", () => {
     expect(new Set(replies.map((reply) => JSON.stringify(reply))).size).toBe(3);
   });
 
-  test("a record of an earlier release counts for every caller", async () => {
+  test("a record of a release before 0.3 counts for every caller", async () => {
     const digest = (await sha256(JSON.stringify(["1", "undefined", "undefined", "1"]))).slice(0, 16);
     await done(root, `PUT /v1/kv//quorate/dedup/counters/old/${await sha256("same")}`, `${digest}41`);
     expect(await done(await tokenFor(root, "counters:old:add"), "POST /v1/counters/old", {}, "same")).toMatchObject({ value: 41 });

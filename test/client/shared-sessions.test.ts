@@ -66,7 +66,7 @@ describe.each(["server", "client"])("with recipes in the %s", (place) => {
 
     test.each<[string, (hold: Hold) => Promise<unknown>]>([
       ["its JSON", (hold) => sdk.resumeHold(q, hold.toJSON())],
-      ["the JSON of an earlier release", (hold) => sdk.resumeHold(q, { ...hold.toJSON(), shared: undefined })],
+      ["the JSON of a release before 0.4", (hold) => sdk.resumeHold(q, { ...hold.toJSON(), shared: undefined })],
       ["its lease", (hold) => resume(q, "a/é", hold.lease)],
       ["its ID", (hold) => acquire(q, "a/é", { id: hold.lease })],
     ])("that is resumed by %s releases only itself", async (_, takeOver) => {

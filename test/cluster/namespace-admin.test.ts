@@ -53,7 +53,7 @@ test("a member that catches up by a snapshot learns of limits and deletions, and
   expect((await ask(away!.url, "PUT", "/ns/gone/v1/kv/k", {})).text).toContain('"revision":5');
 });
 
-test.skipIf(!hasRelease(EARLIER))(`changes are refused while a member has an earlier release (${NEEDS_HISTORY})`, async () => {
+test.skipIf(!hasRelease(EARLIER))(`changes are refused while a member has release 0.2 (${NEEDS_HISTORY})`, async () => {
   const earlier = join(unpackRelease(EARLIER), "runtime-node", "quorate.js");
   const script = (name: string): string => (name === "m3" ? earlier : QUORATE_SCRIPT);
   const cluster = (started = await Cluster.start({ size: 3, flags: ["--namespaces", "*"], script }));

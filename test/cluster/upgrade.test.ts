@@ -1,4 +1,4 @@
-/** Data directories of earlier versions (fixtures/README.md) must be readable without any loss. */
+/** Data directories of builds before 0.1 (fixtures/README.md) must be readable without any loss. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { Agent } from "node:http";

@@ -172,7 +172,7 @@ describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {
     expect(template.spec!.initContainers![0]!.args).toContain("--drill");
   });
 
-  test("keeps its defaults if --reuse-values leaves out the values that an earlier release did not have", async () => {
+  test("keeps its defaults if --reuse-values leaves out the values that a release before 0.4 did not have", async () => {
     const added =
       "enabled upgradeCheck updateStrategy serviceAccount podSecurityContext securityContext podLabels extraVolumes extraVolumeMounts";
     expect(await render(Object.fromEntries(added.split(" ").map((name) => [name, null])))).toEqual(await render());

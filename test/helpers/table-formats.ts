@@ -3,7 +3,7 @@ import type { PagingLimits } from "../../adapters/durable-object-storage/paged-e
 import { createRowFormat } from "../../adapters/durable-object-storage/schema.ts";
 import { type SqliteStorage, sqliteStorage } from "./sqlite-storage.ts";
 
-/** A database as an earlier release has created it. */
+/** A database as a release before 0.3 has created it. */
 export function rowStorage(): SqliteStorage {
   const db = sqliteStorage();
   createRowFormat(db.sql);

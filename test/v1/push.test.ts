@@ -663,7 +663,7 @@ describe("credentials and responses", () => {
     expect(kvs.map(({ value }) => value)).toEqual(kept.map((body) => `HTTP 500: ${body}`));
   });
 
-  test("stop an earlier release, which would not send them", async () => {
+  test("stop a release before 0.4, which would not send them", async () => {
     expect(await declare({ ...target, timeout: "1h" })).toMatchObject({ problem: null, timeoutMs: 3_600_000 });
     expect(stored()).toMatchObject({ problem: expect.stringContaining("newer release"), timeoutMs: 300_000 });
   });

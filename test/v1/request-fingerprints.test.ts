@@ -1,4 +1,4 @@
-/** An idempotency key covers the headers that change the effect of a write, and records of earlier releases are still recognised. */
+/** An idempotency key covers the headers that change the effect of a write, and records of releases before 0.4 are still recognised. */
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import type { SeenFacts } from "../../core/replica/member-facts.ts";
@@ -54,7 +54,7 @@ const EARLIER = {} as SeenFacts;
 const UPGRADED = { fingerprintsHeaders: true } as SeenFacts;
 const sha256 = (text: string): Buffer => createHash("sha256").update(text).digest();
 
-test("writes have the fingerprint of earlier releases until all members are upgraded", () =>
+test("writes have the fingerprint of releases before 0.4 until all members are upgraded", () =>
   V1Cluster.run(
     async (cluster) => {
       const put = async (key: string, headers = {}): Promise<number> =>

@@ -41,7 +41,7 @@ async function list<T>(kind: string, signal?: AbortSignal): Promise<readonly T[]
   }
 }
 
-/** The push targets of jobs. Those that an earlier SDK has declared have no protocol. @throws QuorateError */
+/** The push targets of jobs. Those that an SDK before 0.5 has declared have no protocol. @throws QuorateError */
 export async function listJobTargets(signal?: AbortSignal): Promise<readonly TargetState[]> {
   return (await list<TargetState>("targets", signal)).filter(
     ({ protocol, queue }) => protocol === "jobs" || queue.startsWith(DEFAULT_PREFIX),

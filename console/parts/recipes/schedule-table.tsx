@@ -19,7 +19,7 @@ export interface Schedule {
   readonly next: number | null;
   readonly last: number | null;
   readonly problem: string | null;
-  /** Earlier releases omit this and `runs`. */
+  /** Releases before 0.4 omit this and `runs`. */
   readonly paused?: boolean;
   /** Newest first. */
   readonly runs?: readonly { readonly at: number; readonly outcome: string }[];

@@ -21,8 +21,8 @@ export function checkMembersRevokeDerived(member: Member): void {
   const earlier = member.members().find(({ ignoresDerivedRevocations }) => ignoresDerivedRevocations === true);
   if (earlier === undefined) return;
   throw errUnsupported(
-    `the token is not revoked: it is a derived token, and the member ${earlier.name} may run an earlier release that would still accept it. ` +
-      "Upgrade all members first, or revoke the issued token, which ends all that are derived from it",
+    `the token is not revoked: it is a derived token, and the member ${earlier.name} may run a release before 0.7 that would still ` +
+      "accept it. Upgrade all members first, or revoke the issued token, which ends all that are derived from it",
   );
 }
 

@@ -33,7 +33,7 @@ export function isTake(
   const last = arrivalIn(replaced ?? undefined);
   if (last === undefined) return true;
   const after = arrivalUnder(rate, next, now);
-  // The recipe caps a time that an earlier release wrote under a slower rule, by its own clock.
+  // The recipe caps a time that a release before 0.3 wrote under a slower rule, by its own clock.
   if (last.under === undefined && last.tat > fullMs + SKEW_MS_MAX) return after.tat >= fullMs - SKEW_MS_MAX;
   const before = arrivalUnder(rate, last, now);
   return !isEarlier({ tat: now, part: 0 }, before) || !isEarlier(after, before);

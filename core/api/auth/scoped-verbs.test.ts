@@ -120,7 +120,7 @@ const USES: readonly (readonly [entry: string, action: Action, before?: Action])
     "queues:x:put",
     async (context) => {
       await enqueue(context, "x", [body]);
-      // Clients of earlier releases fail if they may not record that the condition is met.
+      // Clients of releases before 0.2 fail if they may not record that the condition is met.
       const { kvs } = await context.store.range(readOf(oneKey(ascii("/quorate/queues/x/condition"))));
       expect(JSON.parse(kvs[0]!.value)).toMatchObject({ open: true });
     },

@@ -82,7 +82,7 @@ test("a rotation ends no token if the new one is too long", async () => {
   expect(await statuses(token)).toEqual([200]);
 });
 
-test("a member of an earlier release prevents a revocation, and one that is down does not", async () => {
+test("a member of a release before 0.4 prevents a revocation, and one that is down does not", async () => {
   const self = member.members()[0]!;
   vi.spyOn(member, "members").mockReturnValue([self, { ...self, id: "77" }]);
   factsOf.mockResolvedValueOnce({}).mockResolvedValueOnce(undefined);

@@ -137,7 +137,7 @@ describe("a limit", () => {
   });
 
   test.each([
-    ["an earlier release", 3_600_000, false, 1_000],
+    ["a release before 0.3", 3_600_000, false, 1_000],
     ["a clock that is far ahead", 3_600_000, true, 1_000],
     ["a clock that is slightly ahead", 300, true, 1_300],
   ])("that was written by %s has a true retryAfterMs", async (_, aheadMs, hasRule, retryAfterMs) => {

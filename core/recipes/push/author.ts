@@ -10,7 +10,7 @@ export interface AuthorScope {
   readonly kid?: string | undefined;
   /** Set for a derived token: see `derivationOf` in core/tokens/scoped-token.ts. */
   readonly derivation?: string | undefined;
-  /** When it stops, in seconds since 1970. Earlier releases stored the token's expiry here: see author-job.ts. */
+  /** When it stops, in seconds since 1970. Releases before 0.4 stored the token's expiry here: see author-job.ts. */
   readonly exp?: number | undefined;
   /** Outlasts the token's entry in the revocation list. */
   readonly revoked?: true | undefined;

@@ -34,7 +34,7 @@ test.each([
 
 test.each<[string, Record<string, unknown> | undefined, number]>([
   ["no state", undefined, 10],
-  ["the bucket of an earlier release", { tat: BEGIN_MS + 4_000, part: 0 }, 6],
+  ["the bucket of a release up to 0.8", { tat: BEGIN_MS + 4_000, part: 0 }, 6],
   ["a bucket that is full again", { tat: BEGIN_MS - 1, part: 0 }, 10],
   ["entries that were written by hand", { starts: [null, [BEGIN_MS, "2"], [BEGIN_MS, -2], [BEGIN_MS, 1]] }, 9],
   ["the time of a wrong clock", { starts: [[2 * BEGIN_MS, 10]] }, 10],

@@ -22,7 +22,7 @@ const MARGIN_MS_MAX = 1_000;
  */
 const countsForMs = ({ perMs }: TargetRate): number => perMs + Math.min(Math.floor(perMs / 10), MARGIN_MS_MAX);
 
-/** The starts that still count. @param stored the state, which may be from an earlier release or written by hand */
+/** The starts that still count. @param stored the state, which may be from a release up to 0.8 or written by hand */
 export function recentStarts(rate: TargetRate, stored: Readonly<Record<string, unknown>> | undefined, nowMs: number): Starts[] {
   const listed = stored?.["starts"];
   if (!Array.isArray(listed)) return startsInBucket(rate, stored?.["tat"], nowMs);
@@ -45,7 +45,7 @@ export function withStarts({ perMs }: TargetRate, recent: readonly Starts[], now
   return [...recent.slice(0, -1), [Math.max(last[0], atMs), last[1] + count]];
 }
 
-/** Earlier releases stored when their token bucket is full again (counters/gcra.ts). What is missing from it counts as started now. */
+/** Releases up to 0.8 stored when their token bucket is full again (counters/gcra.ts). What is missing from it counts as started now. */
 function startsInBucket({ limit, perMs }: TargetRate, fullAtMs: unknown, nowMs: number): Starts[] {
   if (typeof fullAtMs !== "number" || fullAtMs <= nowMs) return [];
   const used = Math.min(limit, Math.ceil(((fullAtMs - nowMs) * limit) / perMs));

@@ -16,7 +16,7 @@ import { type TargetSettings, checkedSettings } from "./target-settings.ts";
 /** For how long a replaced secret still signs, by default. */
 export const KEEP_MS = 86_400_000;
 
-/** Earlier releases would push without the credentials, and accept no longer timeout. This `problem` stops them, and is ignored here. */
+/** Releases before 0.4 would push without the credentials, and accept no longer timeout. This `problem` stops them, and is ignored here. */
 const NEEDS_UPGRADE = "its headers, query or timeout need a newer release: upgrade this member, or declare it again";
 const EARLIER_TIMEOUT_MS_MAX = 300_000;
 

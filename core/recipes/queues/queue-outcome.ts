@@ -61,7 +61,7 @@ export async function outcomeOf(context: RecipeContext, name: string, receipt: R
   } catch (error) {
     if (!isCompacted(error)) throw error;
   }
-  // Earlier releases record nothing, so the absence of a record is not enough.
+  // Releases before 0.3 record nothing, so the absence of a record is not enough.
   const isAcknowledged =
     remainingMs(context, receipt.key) + retentionMs > 0 && !(await findMessage(context, name, receipt.key, 0, options));
   return { kind: isAcknowledged ? "acknowledged" : "expired" };

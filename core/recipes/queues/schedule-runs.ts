@@ -19,8 +19,8 @@ export interface StoredRun {
   /** Missing unless it has no message, or that became a dead letter. Other outcomes are read from the queue. */
   readonly outcome?: "skipped" | "missed" | "failed";
   /**
-   * Stored instead of `id`, which depends on the revision of the write: the position of the message in its transaction. Earlier releases copy
-   * this field when they run or stop the schedule, so it only counts while the next time is the same and there is no problem.
+   * Stored instead of `id`, which depends on the revision of the write: the position of the message in its transaction. Releases before 0.4
+   * copy this field when they run or stop the schedule, so it only counts while the next time is the same and there is no problem.
    */
   readonly pending?: { readonly index: number; readonly nextAtMs: number | null };
 }

@@ -26,7 +26,7 @@ const KIND = "schedules";
 const ROOT = "/quorate/schedules/" as Bytes;
 /** Limits of the schedules that fire concurrently. Each has its own transaction and author, but they share writes of the log. */
 const BATCH = { schedules: 128, chars: 256 * 1024 };
-/** The stored `problem` of a paused schedule, so that a leader of an earlier release does not run it either. */
+/** The stored `problem` of a paused schedule, so that a leader of a release before 0.4 does not run it either. */
 const PAUSED = "it is paused";
 /** Without `FireOptions.onFull`, a full queue is checked again after this time. */
 const FULL_MS = 1_000;

@@ -29,7 +29,7 @@ export interface InstanceId {
 }
 
 export interface Mark extends InstanceId {
-  /** `absent`: no instance has the ID. `overwritten`: the instance was written by something that ignores marks, such as an earlier release. */
+  /** `absent`: no instance has the ID. `overwritten`: something that ignores marks, such as a release before 0.7, has written it. */
   readonly state: "applied" | "absent" | "overwritten";
 }
 

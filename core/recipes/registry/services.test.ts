@@ -101,7 +101,7 @@ describe("an instance", () => {
     }
   });
 
-  test("with a secret is not replaced by one without, nor by an entry that an earlier version wrote", async () => {
+  test("with a secret is not replaced by one without, nor by an entry that release 0.1 wrote", async () => {
     const one = await register("a", {}, { secret: "s" });
     await expect(register("a")).rejects.toMatchObject({ reason: "conflict" });
     await lab.run(one.leave());

@@ -29,7 +29,7 @@ export interface TokenKey {
   readonly id: string;
   /** 32 random bytes. */
   readonly secret: Bytes;
-  /** Newest first: see core/tokens/restored-key.ts. Not part of the state's hash, because earlier releases store it without hashing it. */
+  /** Newest first: see core/tokens/restored-key.ts. Not part of the state's hash, because releases before 0.5 store it unhashed. */
   readonly restores?: readonly string[];
 }
 

@@ -38,7 +38,7 @@ export async function endpointsOf(cluster: Cluster, all: boolean): Promise<reado
   if (!all) return cluster.settings.endpoints;
   const { members = [] } = await listMembers(cluster);
   const path = namespacePathOf(cluster);
-  // Members of earlier releases list the URLs of the default store.
+  // Members of releases before 0.5 list the URLs of the default store.
   return members.flatMap(({ clientURLs = [] }) => clientURLs.map((url) => (url.endsWith(path) ? url : url + path)));
 }
 

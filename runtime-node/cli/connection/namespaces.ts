@@ -24,7 +24,7 @@ export function namespaceSettings(settings: ClientSettings, name: string): Clien
 
 /**
  * Lists the namespaces besides the default store, by name. There are none behind etcd, or behind the endpoint of a namespace. Members of
- * earlier releases report only the names.
+ * releases before 0.3 report only the names.
  * @param at asks only this endpoint, which then needs no leader
  * @throws QuorateError also if the caller is not an administrator
  */
@@ -59,7 +59,7 @@ function serves(cluster: Cluster, endpoints: readonly string[], path: string): P
   );
 }
 
-/** Earlier releases have namespaces but no list of them. */
+/** Release 0.2 has namespaces but no list of them. */
 async function namesInMetrics(cluster: Cluster, endpoints: readonly string[]): Promise<ListedNamespace[]> {
   if (!(await serves(cluster, endpoints, "/v1/openapi.json")) || !(await serves(cluster, endpoints, "/metrics"))) return [];
   const page = await cluster.store.call({ method: "GET", path: "/metrics", repeatable: true, decode: (text: string) => text });

@@ -80,7 +80,7 @@ test("a member that is connected but unresponsive does not count as reachable", 
     since: 9_000,
     members: [{}, { reachable: true }, { reachable: false, problem: "does not answer", since: 9_000 }],
   });
-  // A member of an earlier release rejects the request immediately, while another member is still awaited.
+  // A member of a release before 0.2 rejects the request immediately, while another member is still awaited.
   expect(incidentReport(facts({ ...polled, links: linksAt(9_060) })).state).toBe("ok");
   // Without a timeout, silence proves nothing: idle members only send a message every few seconds.
   expect(incidentReport(facts({ ...polled, askedMs: 10_040, links: linksAt(8_000) })).state).toBe("ok");

@@ -107,8 +107,8 @@ const FREE_BYTES_MIN = 512 * 1024 * 1024;
 const FULL_BYTES = 64 * 1024 * 1024;
 
 /**
- * A member that sends nothing for this long after a status request may be suspended. Earlier releases reject the request, which also counts
- * as a response.
+ * A member that sends nothing for this long after a status request may be suspended. Releases before 0.2 reject the request, which also
+ * counts as a response.
  */
 const SILENT_MS = 900;
 

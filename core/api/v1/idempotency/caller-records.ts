@@ -2,7 +2,7 @@
  * Keeps the dedup records of different callers apart (core/recipes/dedup.ts), so that one caller's idempotency key never suppresses the
  * request of another.
  *
- *     <record>             the shared record, which clients that run recipes and earlier releases use
+ *     <record>             the shared record, which clients that run recipes and releases before 0.3 use
  *     <record>/<sender>    the record of one caller, with the same value
  *
  * The first caller with a key writes both in one transaction, so that its retry is recognised wherever it runs. Later callers write only

@@ -65,7 +65,7 @@ function toSequence(digest: Bytes): number {
 /**
  * The session for the commands of a request. Its sequence number is the fingerprint, so the store refuses a different request of the sender
  * with the same key. Hashing keeps the name of the session within its limits, whatever key the client chooses.
- * @param includesHeaders false for the fingerprint of earlier releases, which covers only the method, the URL and the body
+ * @param includesHeaders false for the fingerprint of releases before 0.4, which covers only the method, the URL and the body
  * @returns also the fingerprint that was not chosen
  */
 export async function commandSessions(
@@ -82,7 +82,7 @@ export async function commandSessions(
     sha256(contentOf(call.request)).then(toSequence),
     nameSession(caller.user ?? ""),
   ]);
-  // Members of earlier releases use the user's session for tokens too, so a retry must look there during an upgrade and just after it.
+  // Members of releases before 0.4 use the user's session for tokens too, so a retry must look there during an upgrade and just after it.
   const isOfUser =
     (caller.scope === undefined && caller.identity === undefined) ||
     store.rules < TENANT_STATE_VERSION ||
@@ -123,7 +123,7 @@ function isRecorded(store: StoreView, session: CommandSession): boolean {
 
 /**
  * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same
- * sender finds it. A different request with the key is independent, because earlier releases ignored the key for these operations.
+ * sender finds it. A different request with the key is independent, because releases before 0.3 ignored the key for these operations.
  */
 export async function replySession(call: Fingerprinted, caller: Caller, key: string): Promise<CommandSession> {
   if (isRequestId(key)) return requestSession(call.request, caller, key);

@@ -48,7 +48,7 @@ function searchQueue(store: StoreView, queue: string): QueueSearch {
     const pages = [STATE.delayed, STATE.inFlight].map((state) =>
       store.range(readOf(keysUnder(queueKey(queue, state)), { limit: SEARCHED_MAX, keysOnly: true, skipCount: true })),
     );
-    // An earlier release may have moved a message, so that it is no longer marked as scheduled.
+    // A release before 0.4 may have moved a message, so that it is no longer marked as scheduled.
     const found = pages.flatMap(({ kvs }) => kvs);
     byQueue.set(queue, {
       keys: new Map(found.map(({ key }) => [itemIn(key)?.id ?? "", key])),

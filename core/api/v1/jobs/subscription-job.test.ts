@@ -49,7 +49,7 @@ async function untilAsleep(): Promise<void> {
 }
 
 describe("SubscriptionJob", () => {
-  test("a subscription to dead letters follows checkpoints, except those of an earlier release", async () => {
+  test("a subscription to dead letters follows checkpoints, except those of a release before 0.4", async () => {
     await declare({ dead: "jobs" });
     await put(`/quorate/queues/jobs/x/${"1".repeat(20)}#1`, "written by hand");
     await put(CHECKPOINT_KEY, JSON.stringify({ revision: member.store.revision, behind: [] }));

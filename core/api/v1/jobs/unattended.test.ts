@@ -160,7 +160,7 @@ describe("a subscription and a target that a token has declared", () => {
   test.each([
     ["keep running if the token is still valid", 0, [null, null]],
     ["stay stopped if the token has expired", 2 * HOUR, stopped("expired")],
-  ])("in an earlier release %s", async (_, upgradeMs, problems) => {
+  ])("in a release before 0.4 %s", async (_, upgradeMs, problems) => {
     for (const key of ["/quorate/subscriptions/s", "/quorate/queues/s/target"].map((text) => ascii(text))) {
       const stored = JSON.parse(member.store.range(readOf(oneKey(key))).kvs[0]!.value) as { token: object };
       await write(putOp(key, ascii(JSON.stringify({ ...stored, token: { ...stored.token, exp: (member.nowMs + HOUR) / 1_000 } }))));

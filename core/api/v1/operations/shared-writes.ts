@@ -126,7 +126,7 @@ export function sharingOf({ permissionsKey, store }: Call): Sharing {
   return { permissions: permissionsKey, isAlone: store instanceof GuardedStore };
 }
 
-/** Returns a test for whether another member runs a release that does not leave these writes to the leader. */
+/** Returns a test for whether another member runs a release before 0.7, which does not leave these writes to the leader. */
 export function competesWithPeers(services: V1Services): () => boolean {
   const forwarding = new PeerSupport(services, "forwardsRequests");
   return () => !forwarding.lastKnown();

@@ -105,7 +105,7 @@ async function checkManagesTokens({ member, factsOf }: V1Services, caller: Calle
   const peers = member.members().filter(({ id }) => id !== member.memberId);
   const facts = await Promise.all(peers.map(async ({ id }) => factsOf?.(id)));
   if (facts.some((one) => one !== undefined && one.jobProblems === undefined))
-    throw errUnsupported("a member runs an earlier release, which cannot end the tokens of a user: upgrade all members first");
+    throw errUnsupported("a member runs a release before 0.4, which cannot end the tokens of a user: upgrade all members first");
 }
 
 /** Returns the caller's tag if the token will act as another user; otherwise an empty text. */
@@ -147,7 +147,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     keepParent: z
       .literal(true)
       .optional()
-      .describe("Makes earlier releases, which would also revoke the parent of a derived token, refuse the request."),
+      .describe("Makes releases before 0.7, which would also revoke the parent of a derived token, refuse the request."),
     id: z.string().optional(),
     user: z
       .string()

@@ -20,7 +20,7 @@ export function snapshotFormatOf(request: Pick<Credentials, "header">): Snapshot
 }
 
 /**
- * Detects `quorate snapshot save` of an older release, which does not send the header and only reads Quorate's format. Unlike other
+ * Detects `quorate snapshot save` of a release before 0.2, which does not send the header and only reads Quorate's format. Unlike other
  * clients, it closes the connection and does not identify itself.
  */
 function isEarlierCommand(request: Pick<Credentials, "header">): boolean {

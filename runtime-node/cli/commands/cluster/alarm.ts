@@ -47,7 +47,7 @@ function part(name: string, description: string, disarms: boolean): Command {
       json: () => (alarmed.length === 0 ? own : { ...own, alarms }),
       fields: () => [...headerFields(own.header), ...alarms.flatMap(fieldsOf)],
     });
-    // Members of earlier releases list no alarms.
+    // Members of releases before 0.3 list no alarms.
     if (namespaces.some((one) => one.alarms === undefined)) await noteOmitted(cluster, "these are the alarms of");
   });
 }

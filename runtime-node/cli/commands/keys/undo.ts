@@ -15,7 +15,7 @@ interface Undone {
   readonly since: Since;
   readonly keys: readonly { readonly key: Text; readonly action: keyof typeof ACTIONS }[];
   readonly revision: number;
-  /** Missing in the replies of earlier releases. */
+  /** Missing in the replies of releases before 0.3. */
   readonly transactions?: number;
 }
 

@@ -16,13 +16,13 @@ const NOTES = `
 The instance is listed as draining until you pass --off, even if it restarts. "quorate service list" names the IDs that are in maintenance,
 including those that are not registered. This needs the grant services:NAME:register, but not the secret of the instance.
 
-An instance that registers or changes through a member of a release without this command is back in traffic. "quorate service list" reports
+An instance that registers or changes through a member of a release before 0.7 is back in traffic. "quorate service list" reports
 that. Upgrade the member, and repeat this command.`;
 
 const STATES: Readonly<Record<Mark["state"], string>> = {
   applied: "is in maintenance",
   absent: 'is in maintenance and not registered. "quorate service maintenance" with --off removes the mark',
-  overwritten: 'is marked for maintenance, but an earlier release or a plain write has undone that. Repeat "quorate service maintenance"',
+  overwritten: 'is marked for maintenance, but a release before 0.7 or a plain write has undone that. Repeat "quorate service maintenance"',
 };
 
 export function maintenance(): Command {

@@ -115,7 +115,9 @@ function mayReadTarget(store: StoreView, queue: string): boolean {
   }
 }
 
-/** For runs of earlier releases, which stored none. A run writes the next time, so the last change was a run if one was due before it. */
+/**
+ * For runs of releases before 0.4, which stored none. A run writes the next time, so the last change was a run if one was due before it.
+ */
 function lastRunOf(store: StoreView, { name, modRevision, problem, paused, nextAtMs }: ScheduleState): number | null {
   if (problem !== null || paused || modRevision - 1 < Math.max(1, store.compactedRevision)) return null;
   const before = readKey(store, scheduleKey(name), { revision: modRevision - 1 });

@@ -35,7 +35,7 @@ test("the mark survives heartbeats, updates and a restart, and its end shows the
   await store.run(first.drain("1s"));
   expect(await states()).toEqual(["absent"]);
   await store.run(q.services.register("shop", "one", { ...INFO, status: "warning" }));
-  // Earlier releases read only this.
+  // Releases before 0.7 read only this.
   expect(store.keys()[KEY]).toContain('"status":"draining"');
   await unmark();
   expect([await statuses(), await states()]).toEqual([["warning"], []]);
