@@ -19,7 +19,7 @@ import {
   type TypedSource,
 } from "./config-history.ts";
 import { errInvalidConfig } from "./config-schema.ts";
-import { type Search, replaceInvalidValues } from "./invalid-keys.ts";
+import { type RepairedState, type Search, replaceInvalidValues } from "./invalid-keys.ts";
 import { applyValidPublications, statesSinceValid } from "./valid-publications.ts";
 
 /** A state that matches the schema. */
@@ -60,6 +60,7 @@ export async function chooseState<T>(
   const { namespace, check } = source;
   const checked = await check(entries);
   const published = { entries, revision, etag, issues: checked.issues ?? [] };
+  // Rule 1.
   if (checked.issues === undefined) return { state: { entries, revision, values: checked.values }, error: undefined, published };
   if (previous?.error !== undefined && previous.published.etag === etag) return previous;
 
@@ -80,30 +81,46 @@ export async function chooseState<T>(
   return { state, error, published, history: history.used };
 }
 
+/** Applies rules 2 to 4. */
 async function findValidState<T>({ check }: TypedSource<T>, search: Search, isNext: boolean): Promise<ValidState<T> | undefined> {
   const ifValid = async ({ entries, revision }: ConfigState): Promise<ValidState<T> | undefined> => {
     const checked = await check(entries);
     return checked.issues === undefined ? { entries, revision, values: checked.values } : undefined;
   };
-  const { history, inUse } = search;
   const repaired = await replaceInvalidValues(search);
-  const found = (await ifValid({ ...repaired, entries: repaired.withCompanions })) ?? (await ifValid(repaired));
-  if (found !== undefined) return found;
+  // Rule 2.
+  const withCompanions = await ifValid({ entries: repaired.withCompanions, revision: repaired.revision });
+  if (withCompanions) return withCompanions;
+  // Rule 3.
+  const withoutCompanions = await ifValid(repaired);
+  if (withoutCompanions) return withoutCompanions;
+  // Rule 4.
+  const replayed = await replayPublications(search, repaired, isNext);
+  return replayed && ifValid(replayed);
+}
 
+/** Starts from the last valid state, and applies the later publications that keep it valid. @returns undefined if no valid state is known */
+async function replayPublications(search: Search, repaired: RepairedState, isNext: boolean): Promise<ConfigState | undefined> {
+  const { check, history, inUse } = search;
   // If an earlier value of an invalid key contradicts a valid one, a state from the history would take the valid one back.
-  const publishedIssues = new Set(history.published.issues.map(({ message }) => message));
-  const { issues = [] } = await check(repaired.entries);
-  const hasNewIssue = issues.some(({ message }) => !publishedIssues.has(message));
-  const [valid = inUse, ...later] = isNext || hasNewIssue ? [] : await statesSinceValid(search);
+  const startsFromStateInUse = (await hasNewIssue(search, repaired)) || isNext;
+  const [valid = inUse, ...later] = startsFromStateInUse ? [] : await statesSinceValid(search);
   if (valid === undefined) return undefined;
-  let { entries } = valid;
   const lastPublished = isNext ? await history.stateAt(history.published.revision - 1) : undefined;
+  let { entries } = valid;
   let previous = (lastPublished ?? valid).entries;
   for (const { entries: wanted } of [...later, repaired]) {
     entries = await applyValidPublications(check, entries, { previous, wanted });
     previous = wanted;
   }
-  return ifValid({ entries, revision: Math.min(valid.revision, repaired.revision) });
+  return { entries, revision: Math.min(valid.revision, repaired.revision) };
+}
+
+/** Whether the repair has caused an issue that the published state does not have. */
+async function hasNewIssue({ check, history }: Search, repaired: RepairedState): Promise<boolean> {
+  const publishedIssues = new Set(history.published.issues.map(({ message }) => message));
+  const { issues = [] } = await check(repaired.entries);
+  return issues.some(({ message }) => !publishedIssues.has(message));
 }
 
 /** Names keys only, because values may be secrets. */
