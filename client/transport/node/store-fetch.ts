@@ -2,7 +2,7 @@
  * The default `fetch` of a client. Where it can, it uses `node:http`, and does the little else of `fetch` that calls to the store need.
  * It avoids `Response` and `Headers`, whose first use makes Node load all of `fetch`.
  */
-import type { StoreFetch } from "../http-store.ts";
+import type { StoreFetch } from "../requests.ts";
 import type { StoreResponse } from "../process-batches.ts";
 import { followRedirect, isRedirect } from "../redirects.ts";
 import { type Received, exchange } from "./exchange.ts";

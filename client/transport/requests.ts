@@ -1,0 +1,137 @@
+/** Sends single requests with `fetch`, and learns from their responses. retried-call.ts decides where and how often. */
+import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
+import type { AsOf, Host } from "../../core/recipes/client-port.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
+import { callOf } from "../wire/calls.ts";
+import { forgetLostRevision } from "../wire/monotonic-reads.ts";
+import type { Call, HttpRequest, HttpWire, OperationStore } from "../wire/wire.ts";
+import type { Endpoint } from "./endpoints.ts";
+import { foreignError } from "./foreign-error.ts";
+import { type KnownStore, learn } from "./known-stores.ts";
+import { neverSent } from "./never-sent.ts";
+import type { CallResponse, ProcessBatches, StoreResponse } from "./process-batches.ts";
+import { acrossRequests } from "./request-context.ts";
+import type { Sender } from "./retried-call.ts";
+import { sendOnce } from "./send-once.ts";
+import type { StoreClock } from "./store-clock.ts";
+import type { TokenSource } from "./token-source.ts";
+import { uncached } from "./uncached.ts";
+
+/** Like `fetch`, with only the parts of a response that the client reads. */
+export type StoreFetch = (url: string, init: RequestInit) => Promise<StoreResponse>;
+
+export interface RequestOptions {
+  readonly wire: HttpWire;
+  readonly known: KnownStore;
+  readonly fetch: StoreFetch;
+  /** Whether `fetch` is not the runtime's. Such functions read the body as text or bytes. */
+  readonly hasCustomFetch: boolean;
+  readonly host: Host;
+  readonly clock: StoreClock;
+  /** undefined if the calls of this client never share a request with those of others. */
+  readonly batches?: ProcessBatches | undefined;
+}
+
+export interface Requests extends Pick<Sender, "exchange" | "probe"> {
+  /** Sends a request whose response is read as a stream. */
+  readonly open: (endpoint: Endpoint, request: HttpRequest, token: Promise<string>, signal: AbortSignal) => Promise<StoreResponse>;
+}
+
+/** Gets the response to one request. @param secret the token; empty if there is none */
+type Transmit<R> = (endpoint: Endpoint, secret: string, request: HttpRequest, signal: AbortSignal) => Promise<R>;
+
+/**
+ * Matches before the path segments `.` and `..`, which URLs drop even if encoded. A marker byte, which the server ignores, protects them.
+ */
+const DOTS = /\/(?=(%2E){1,2}([/?]|$))/g;
+
+/** A read that needs a quorum but no permissions. etcd serves an empty transaction without its leader, but not a lease lookup. */
+export const probeCall = (wire: HttpWire): Call<unknown> =>
+  wire.methods ? callOf<AsOf>("POST", "/v1/txn", "revision", {}) : wire.remaining("1");
+
+/** @param store gets the newest revision of the responses */
+export function requestsOf(options: RequestOptions, tokens: TokenSource, store: Pick<OperationStore, "seen">): Requests {
+  const { wire, known, fetch, hasCustomFetch, host, clock, batches } = options;
+
+  const fetchAlone: Transmit<StoreResponse> = async ({ url }, secret, { method, path, headers, body }, signal) => {
+    const all = {
+      ...(typeof body === "string" && { "content-type": "application/json" }),
+      ...(secret && { authorization: wire.authorization(secret) }),
+      ...headers,
+    };
+    const init = uncached({ method, headers: all, ...(body !== undefined && { body }), signal });
+    const response = await sendOnce((once) => fetch(url + path, once), init, { isCustom: hasCustomFetch, needsSameBody: hasCustomFetch });
+    batches?.learn(url, response.headers);
+    return response;
+  };
+
+  const fetchBatched: Transmit<CallResponse> = (endpoint, secret, request, signal) =>
+    batches!.send({ url: endpoint.url, token: secret, request, signal, fetch: (one, over) => fetchAlone(endpoint, secret, one, over) });
+
+  /**
+   * Sends a request once.
+   * @throws QuorateError `unreachable` if the request certainly did not arrive; the store's error; otherwise the error of `fetch`
+   */
+  const send = async <R extends CallResponse>(
+    transmit: Transmit<R>,
+    endpoint: Endpoint,
+    request: HttpRequest,
+    used: Promise<string>,
+    signal: AbortSignal,
+  ): Promise<R> => {
+    const { method, path, headers, body } = request;
+    const secret = await unlessAborted(acrossRequests(used), signal);
+    // `fetch` would reject the header with an error that looks like a network failure.
+    if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
+    const sentMs = host.monotonicMs();
+    let response: R;
+    try {
+      response = await transmit(endpoint, secret, { method, path: path.replace(DOTS, "/%FF"), ...(headers && { headers }), body }, signal);
+    } catch (error) {
+      throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
+    }
+    host.warn?.(response.headers.get("quorate-warning") ?? undefined);
+    clock.learn(response.headers, sentMs, endpoint.url);
+    learn(known, response.headers);
+    if (response.ok || (response.status === 304 && headers?.["if-none-match"])) return response;
+    const text = await response.text();
+    throw forgetLostRevision(store, wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text));
+  };
+
+  const exchange: Sender["exchange"] = async (endpoint, call, used, signal) => {
+    // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
+    const transmit = batches && call.batchable && !call.waitMs ? fetchBatched : fetchAlone;
+    const response = await send(transmit, endpoint, call, used, signal);
+    const result = decodeResponse(call, endpoint.url, response, await response.text());
+    // etcd reports the revision only in the body.
+    const { revision = 0 } = Object(result) as Partial<AsOf>;
+    store.seen = Math.max(store.seen, revision, Number(response.headers.get("quorate-revision")));
+    return result;
+  };
+
+  const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
+    const call = probeCall(wire);
+    const sentMs = host.monotonicMs();
+    try {
+      const response = await send(fetchAlone, endpoint, call, tokens.current(), signal);
+      call.decode(await response.text(), response.headers);
+    } catch (error) {
+      if (signal.aborted || !isQuorateError(error) || isTransient(error)) throw error; // any other error shows that it serves
+    }
+    known.status.responded(sentMs);
+  };
+
+  return { exchange, probe, open: (...request) => send(fetchAlone, ...request) };
+}
+
+/** Decodes a response with a 2xx status. @throws QuorateError if it does not come from the store; the errors of `call.decode` */
+function decodeResponse<T>(call: Call<T>, url: string, response: CallResponse, body: string): T {
+  // The store uses 204 for no content, so an empty 200 comes from a proxy.
+  if (response.status === 200 && body === "") throw foreignError(url, response, body);
+  try {
+    return call.decode(body, response.headers);
+  } catch (error) {
+    throw isQuorateError(error) || response.headers.has("quorate-time") ? error : foreignError(url, response, body);
+  }
+}
