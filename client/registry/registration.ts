@@ -3,36 +3,34 @@
  * lock, this is safe: the ID stays the same, and only its owner can have it. If another client takes over the ID, as registry.ts describes,
  * the earlier registration is lost.
  *
- * Registering, changing the value and leaving take one request each: see core/recipes/registry/registration.ts.
+ * | State      | Begins                               | Signals that fire | Writes                                           |
+ * | ---------- | ------------------------------------ | ----------------- | ------------------------------------------------ |
+ * | registered | when `open` has written the entry    |                   | updates, and the entry again if it is gone       |
+ * | lost       | when another client has taken the ID | `lost`, `ended`   | none in the background                           |
+ * | leaving    | with `leave` or `undo`, from either  | `ended`           | those in progress for a moment; then the removal |
  */
-import type { Bytes } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errSessionLost, isReason } from "../../core/errors.ts";
 import { REFUSED_MS, keepTrying } from "../../core/recipes/background-work.ts";
 import { CLEAN_UP, cleanUp, removeEventually } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
-import type { RegisterOptions, Registered, RegistryEntryId } from "../../core/recipes/registry/registration.ts";
+import type { RegisterOptions, Registered } from "../../core/recipes/registry/registration.ts";
 import { isTransient, isUnknown, withRetries, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { oneKey } from "../../core/recipes/requests.ts";
 import { type Value, randomSecret, registryKey } from "../../core/recipes/registry/registry.ts";
 import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
-import { Session, finished, leaseFor, randomLease } from "../../core/recipes/session/session.ts";
-import { type Cancel, undoUnrenewed } from "../../core/recipes/session/undo.ts";
+import { type Session, finished, randomLease } from "../../core/recipes/session/session.ts";
+import { undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import { type Expected, untilEvent } from "../../core/recipes/until-event.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { jsonText } from "../keys/values.ts";
-import * as local from "../operations/recipes-here.ts";
-import { runOperation, operationStore } from "../operations/operation.ts";
-import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
-import { cancellableRequest } from "../operations/cancel-request.ts";
+import { operationStore } from "../operations/operation.ts";
 import { warnOnce } from "../warnings.ts";
+import { type Target, UnansweredWrites, deleteEntry, mayTakeEffect, putEntry } from "./registration-requests.ts";
 
 /** How long a program that stops waits for the store. */
 const STOP_MS = 2_000;
 /** Fraction of the TTL after which the entry is watched: about the first renewal. Short-lived programs need no watch. */
 const WATCH_AFTER_FRACTION = 0.3;
-/** Limits the requests that are cancelled after a long outage. The latest ones are the most likely to be still on their way. */
-const UNANSWERED_MAX = 8;
 
 /** Options for registering a service instance, a group member or a pool node. */
 export interface RegistrationOptions extends CallOptions {
@@ -44,12 +42,6 @@ export interface RegistrationOptions extends CallOptions {
   secret?: string | undefined;
 }
 
-/** An entry's identity, and the key prefix of its registry. */
-interface Target extends RegistryEntryId {
-  prefix: Bytes;
-  secret: string;
-}
-
 export class Registration {
   readonly id: string;
   readonly secret: string;
@@ -58,17 +50,16 @@ export class Registration {
   readonly #context: RecipeContext;
   readonly #target: Target;
   readonly #ttl: Duration | undefined;
+  // These two cause the changes of state.
   readonly #lost = new AbortController();
   readonly #left = new AbortController();
   /** Ends the writes that are still in progress some time after `leave`. */
-  readonly #abandoned = new AbortController();
-  /** For the requests with the current value that got no response. */
-  #cancels: Cancel[] = [];
-  /** The same for earlier values. If such a request arrived late, it would undo a later write. */
-  #outdated: Cancel[] = [];
-  #leaving: Promise<void> | undefined;
+  readonly #stopWrites = new AbortController();
   /** Fires when `signal` is used, so that the watch starts at once. */
   readonly #watchRequested = new AbortController();
+  #unanswered = new UnansweredWrites();
+  /** The result of the first `leave`. */
+  #leaving: Promise<void> | undefined;
   #value: Value;
   #session: Session;
   /** Lease with which to continue after the session was lost. It stays the same until that has succeeded. */
@@ -104,17 +95,17 @@ export class Registration {
         warnOnce(`"${option}" is published as data and has no effect: pass it in the options, which follow the fields`);
     }
     const id = randomLease(context);
-    const cancels: Cancel[] = [];
+    const unanswered = new UnansweredWrites();
     try {
-      const registered = await enter(context, target, value, { ttl, id, signal, replaces: secret === undefined }, cancels);
+      const registered = await putEntry(context, target, value, { ttl, id, signal, replaces: secret === undefined }, unanswered);
       const registration = new Registration(context, target, ttl, value, registered);
-      registration.#cancels = cancels;
+      registration.#unanswered = unanswered;
       return registration;
     } catch (error) {
       if (mayTakeEffect(error, signal)) {
         await undoUnrenewed(context, holdTtlSeconds(ttl), async () => {
-          await Promise.all(cancels.map((cancel) => cancel()));
-          await leave(context, target, id);
+          await unanswered.cancelAll();
+          await deleteEntry(context, target, id);
           // A plain transaction cannot be cancelled, but fails without its lease.
           if (operationStore(context) === undefined) await context.store.revoke(id, CLEAN_UP);
         });
@@ -159,12 +150,12 @@ export class Registration {
    * an outage
    */
   async update(change: (value: Value) => Value): Promise<void> {
-    if (this.#left.signal.aborted) throw errSessionLost(`${JSON.stringify(this.id)} has already left`);
+    if (this.#state === "leaving") throw errSessionLost(`${JSON.stringify(this.id)} has already left`);
     await this.#write(async () => {
       const before = this.#value;
       this.#setValue(change(before));
       try {
-        await withRetries(this.#context, () => this.#enroll(), { signal: this.#lost.signal });
+        await withRetries(this.#context, () => this.#register(), { signal: this.#lost.signal });
       } catch (error) {
         // A value that is refused, such as one that is too large, would make every later registration fail.
         const isRefused = !isTransient(error) && !isUnknown(error) && !isReason(error, "sessionLost");
@@ -176,7 +167,7 @@ export class Registration {
 
   /** Like `update`, for a program that stops: waits only briefly for the store, and never rejects. */
   async updateBeforeLeaving(change: (value: Value) => Value): Promise<void> {
-    if (!this.#left.signal.aborted) await this.#whileStopping(this.update(change), STOP_MS);
+    if (this.#state !== "leaving") await this.#whileStopping(this.update(change), STOP_MS);
   }
 
   /** Removes the entry, and records a graceful leave. If the store does not respond, that continues in the background. Never rejects. */
@@ -193,6 +184,11 @@ export class Registration {
   /** Like `leave`, but does not wait if the host finishes background work. */
   async [Symbol.asyncDispose](): Promise<void> {
     await finished(this.#context, this.leave());
+  }
+
+  get #state(): "registered" | "lost" | "leaving" {
+    if (this.#left.signal.aborted) return "leaving";
+    return this.#lost.signal.aborted ? "lost" : "registered";
   }
 
   get #what(): string {
@@ -219,13 +215,12 @@ export class Registration {
   async #remove(): Promise<void> {
     this.#left.abort();
     await this.#whileStopping(this.#writing, STOP_MS / 2);
-    this.#abandoned.abort(withUnknownOutcome(errSessionLost(`${JSON.stringify(this.id)} has left`)));
+    this.#stopWrites.abort(withUnknownOutcome(errSessionLost(`${JSON.stringify(this.id)} has left`)));
     await this.#writing;
     this.#session.detach();
     await removeEventually(this.#context, this.#session.ttlSeconds, async () => {
-      // A write without a response could otherwise create the entry again.
-      await Promise.all([...this.#outdated, ...this.#cancels].map((cancel) => cancel()));
-      for (const lease of [this.#session.id, this.#nextLease]) if (lease) await leave(this.#context, this.#target, lease);
+      await this.#unanswered.cancelAll();
+      for (const lease of [this.#session.id, this.#nextLease]) if (lease) await deleteEntry(this.#context, this.#target, lease);
     });
   }
 
@@ -237,29 +232,20 @@ export class Registration {
 
   #setValue(value: Value): void {
     this.#value = value;
-    this.#outdated.push(...this.#cancels.splice(0));
+    this.#unanswered.onValueChanged();
   }
 
   /** Writes the value. Uses the current session, or a new one if that is lost. */
-  async #enroll(): Promise<void> {
-    this.#abandoned.signal.throwIfAborted();
-    if (this.#outdated.length > 0) {
-      await unlessAborted(Promise.all(this.#outdated.map((cancel) => cancel())), this.#abandoned.signal);
-      this.#outdated = [];
-    }
-    this.#cancels = this.#cancels.slice(-UNANSWERED_MAX);
+  async #register(): Promise<void> {
+    const { signal } = this.#stopWrites;
+    signal.throwIfAborted();
+    await this.#unanswered.cancelEarlierValues(signal);
     const session = this.#session.over.aborted ? undefined : this.#session;
     if (!session) this.#nextLease ??= randomLease(this.#context);
-    const value = this.#value;
     try {
-      const options = { session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id, signal: this.#abandoned.signal };
-      const entered = enter(this.#context, this.#target, value, options, this.#cancels).catch((error: unknown) => {
-        // An entry that is older than this one's last write is no takeover: a restore has brought it back.
-        const isRestored = isReason(error, "conflict") && Number(error.details["modRevision"]) < this.#entry.revision;
-        if (!isRestored) throw error;
-        return enter(this.#context, this.#target, value, { ...options, former: undefined, replaces: true }, this.#cancels);
-      });
-      ({ session: this.#session, entry: this.#entry } = await entered);
+      const registered = await this.#putEntry({ session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id, signal });
+      this.#session = registered.session;
+      this.#entry = registered.entry;
       this.#nextLease = undefined;
     } catch (error) {
       if (isReason(error, "conflict")) this.#lose(error);
@@ -267,8 +253,20 @@ export class Registration {
     }
   }
 
+  async #putEntry(options: RegisterOptions): Promise<Registered> {
+    const put = (given: RegisterOptions) => putEntry(this.#context, this.#target, this.#value, given, this.#unanswered);
+    try {
+      return await put(options);
+    } catch (error) {
+      // An entry that is older than this one's last write is no takeover: a restore has brought it back.
+      const isRestored = isReason(error, "conflict") && Number(error.details["modRevision"]) < this.#entry.revision;
+      if (!isRestored) throw error;
+      return put({ ...options, former: undefined, replaces: true });
+    }
+  }
+
   #lose(error: QuorateError): void {
-    if (!this.ended.aborted) this.#context.host.log?.("warn", `${this.#what} has ended: ${error.message}`);
+    if (this.#state === "registered") this.#context.host.log?.("warn", `${this.#what} has ended: ${error.message}`);
     this.#lost.abort(error);
     this.#session.detach();
   }
@@ -295,65 +293,21 @@ export class Registration {
     const { host } = this.#context;
     const over = this.ended;
     const delay = openScope(host, [over, this.#watchRequested.signal]);
-    await host.sleep(this.#session.ttlSeconds * 1_000 * WATCH_AFTER_FRACTION, delay.signal).catch(() => {}); // `signal` was used, or the registration ended
+    const delayMs = this.#session.ttlSeconds * 1_000 * WATCH_AFTER_FRACTION;
+    await host.sleep(delayMs, delay.signal).catch(() => {}); // `signal` was used, or the registration ended
     delay.close();
-    let isRegistered = true;
+    let hasEntry = true;
     await keepTrying(host, { signal: over, what: this.#what }, async (onSuccess) => {
       for (;;) {
-        if (isRegistered) await this.#untilTaken(over);
-        isRegistered = false;
+        if (hasEntry) await this.#untilTaken(over);
+        hasEntry = false;
         await this.#write(() => {
           over.throwIfAborted();
-          return this.#enroll();
+          return this.#register();
         });
-        isRegistered = true;
+        hasEntry = true;
         onSuccess();
       }
     });
   }
-}
-
-/** Whether a failed request may have succeeded anyway, or still be on its way. */
-function mayTakeEffect(error: unknown, signal: AbortSignal | undefined): boolean {
-  const wasSent = isTransient(error) && !isReason(error, "unreachable");
-  return isUnknown(error) || wasSent || signal?.aborted === true;
-}
-
-/** Creates or updates an entry. Temporary errors are retried. @param cancels collects one for each request that may still take effect */
-function enter(context: RecipeContext, target: Target, value: Value, options: RegisterOptions, cancels?: Cancel[]): Promise<Registered> {
-  return runOperation("register", local.register, [context, target, value, options], async (store) => {
-    const { session, former, replaces, signal } = options;
-    const own = leaseFor(context, options);
-    const { kind, name, id, secret } = target;
-    const message = { kind, name, id, secret, value, ttl: `${own.ttlSeconds}s`, former, replace: replaces };
-    const call = callOf("PUT", `/v1/registrations/${own.lease}`, undefined, undefined, {
-      body: jsonText(message),
-      decode: (body: string, headers: Pick<Headers, "get">): Registered["entry"] => ({
-        ...parseResponse<Registered["entry"]>(body, "revision"),
-        asOf: Number(headers.get("quorate-revision")),
-      }),
-    });
-    const put = async (): Promise<Registered> => {
-      let sentMs = context.host.monotonicMs();
-      const onDequeue = (): void => void (sentMs = context.host.monotonicMs());
-      const { headers, cancel } = cancellableRequest(context, store);
-      try {
-        const entry = await store.call({ ...call, headers, lane: "acquire", onDequeue }, signal);
-        return { session: session ?? Session.renewedAt(context, own, sentMs), entry };
-      } catch (error) {
-        if (mayTakeEffect(error, signal)) cancels?.push(cancel);
-        throw error;
-      }
-    };
-    return withRetries(context, put, { signal });
-  });
-}
-
-/** Removes an entry that is on this lease, and revokes the lease. */
-function leave(context: RecipeContext, target: Target, lease: LeaseId): Promise<void> {
-  const { kind, name, id } = target;
-  const path = pathWith(`/v1/registrations/${lease}`, { kind, name, id });
-  return runOperation("unregister", local.unregister, [context, target, lease], (store) =>
-    store.call(callOf<void>("DELETE", path, undefined, undefined, CLEAN_UP)),
-  );
 }
