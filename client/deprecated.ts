@@ -1,4 +1,4 @@
-/** Former names of exports, for programs written against earlier releases. */
+/** Former names of exports, for programs written against 0.1 and 0.2. */
 import type { AcquireOptions } from "../core/recipes/locks/acquisition.ts";
 import type { InFlightMessage } from "../core/recipes/queues/queue-state.ts";
 import { waitForMessages } from "../core/recipes/queues/queue-take.ts";

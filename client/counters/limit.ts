@@ -20,10 +20,10 @@ const LAST_ATTEMPT_MS = 1_000;
 /**
  * Takes tokens from a subject's rate limit. If too few are left, none is taken, and the result says when to retry.
  *
- * If a response is lost, the request is retried, and counted once. With etcd or an earlier server release, that needs an `idempotencyKey`;
+ * If a response is lost, the request is retried, and counted once. With etcd or a server before 0.3, that needs an `idempotencyKey`;
  * without one the tokens may be counted twice, but are never undercounted.
  *
- * To control retries with a Quorate server, use the `retry` option of `connect`. `shouldRetry` is for etcd and earlier server releases.
+ * To control retries with a Quorate server, use the `retry` option of `connect`. `shouldRetry` is for etcd.
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {

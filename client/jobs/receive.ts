@@ -45,7 +45,7 @@ export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, r
       },
     };
     const run = runJob(connection, definition, context, message.value);
-    // A store of an earlier release does not know the limit.
+    // A target that 0.4 has declared lacks the limit until the next sync.
     const isLast = !wantsReport(request) && message.deliveries >= (definition.target.maxAttempts ?? Infinity);
     return await respondToRun(q.host, request, isLast ? run.then(withoutRetry) : run, (error) => connection.report(error, queue));
   } catch (error) {
@@ -57,7 +57,7 @@ export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, r
 
 const withoutRetry = (result: Result): Result => (result.outcome === "retry" ? { ...result, outcome: "dead" } : result);
 
-/** A check is sent without a receipt, so that earlier releases refuse it instead of running the job. */
+/** A check is sent without a receipt, so that an app of 0.4 refuses it instead of running the job. */
 function verify(request: Request, secret: string, isCheck: boolean): Promise<PushedMessage<Bytes>> {
   const headers = isCheck ? new Headers(request.headers) : request.headers;
   if (isCheck) for (const name of ["quorate-receipt", "quorate-message", "quorate-deliveries"]) headers.set(name, "0");

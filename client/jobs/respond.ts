@@ -11,7 +11,7 @@ import {
 import { describeError } from "./describe-error.ts";
 import { prepareEarlyReturn } from "./next-revalidation.ts";
 
-/** For a store that has few connections, or is of a release that does not say. */
+/** For a store that has few connections, and therefore does not make them optional. */
 const HEADERS_AFTER_MS = 100;
 /** Servers and proxies close silent connections, Bun after only ten seconds. */
 const HEARTBEAT_MS = 5_000;
@@ -29,7 +29,7 @@ interface WithHeaders {
   readonly headers: Pick<Headers, "get">;
 }
 
-/** Whether the store reads reports. One of an earlier release reads only the status and the headers. */
+/** Whether the store reads reports. For a target that 0.4 has declared, it reads only the status and the headers. */
 export const wantsReport = ({ headers }: WithHeaders): boolean => headers.get(PROTOCOL_HEADER) === "jobs";
 const serialize = (id: string | null, { status: _, ...report }: Result): string => JSON.stringify({ id, ...report });
 

@@ -2,7 +2,7 @@
  * Makes the store match a set of jobs. A job's queue, schedule and subscription have the same name, and its prefix marks them as part of
  * the set. No other record is kept, so an interrupted run is completed by the next one.
  */
-import { errBadField, isQuorateError, isReason } from "../../core/errors.ts";
+import { errBadField, isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type FullClient, scheduleOf } from "../full-client.ts";
@@ -16,8 +16,6 @@ import type { JobDefinition } from "./job.ts";
 import { logUndefinedJobs } from "./missing-targets.ts";
 import { withSyncLock } from "./sync-lock.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
-
-const EARLIER_STORE = "the store cannot check the address, and takes any 2xx response for a finished job: upgrade it, and sync again";
 
 /** Where `jobs.fetch` is served. Set exactly one of `url`, `service` and `binding`. */
 export interface SyncOptions extends Pick<Target, "url" | "service" | "binding" | "path" | "headers"> {
@@ -65,16 +63,18 @@ export async function syncJobs(
   const log = (line: string): void => logRejection(q.host, "log", print(line));
   const declarations: Declaration[] = [];
   for (const [queue, job] of jobs)
-    declarations.push({ ...job, queue, target: { ...job.target, ...address, secret: await connection.targetSecret(queue) } });
+    declarations.push({
+      ...job,
+      queue,
+      target: { protocol: "jobs", ...job.target, ...address, secret: await connection.targetSecret(queue) },
+    });
 
-  let hasProtocol = true;
   const result = await withSyncLock(q, prefix, log, async (writer) => {
     const before = await readDeclared(q, prefix);
     for (const target of move ? [] : before.targets) checkLocation(target, to, jobs.has(target.queue));
     for (const declaration of declarations) {
       try {
-        hasProtocol &&= await declareWithProtocol(writer, declaration);
-        if (!hasProtocol) await declareJob(writer, { ...declaration, target: { ...declaration.target, maxAttempts: undefined } });
+        await declareJob(writer, declaration);
       } catch (error) {
         log(`! job ${declaration.queue} could not be declared`);
         throw error;
@@ -85,15 +85,15 @@ export async function syncJobs(
   });
 
   await logUndefinedJobs(q, prefix, jobs, log);
-  if (hasProtocol) await logOverriddenLimits(q, declarations, log);
+  await logOverriddenLimits(q, declarations, log);
   const lines = Object.entries({ "+": result.added, "~": result.changed, "-": result.removed }).flatMap(([sign, entries]) =>
     entries.map((entry) => `${sign} ${withQueueName(entry, prefix)}`),
   );
   for (const line of lines) log(line);
-  const problem = hasProtocol ? await findRouteProblem(q, to.origin + to.pathname, jobs.keys()) : EARLIER_STORE;
+  const problem = await findRouteProblem(q, to.origin + to.pathname, jobs.keys());
   if (problem !== undefined) log(`! ${problem}`);
   else if (lines.length === 0) log("Jobs are up to date.");
-  if (hasProtocol) await retryFailedJobs(q, jobs.keys(), log);
+  await retryFailedJobs(q, jobs.keys(), log);
   return { ...result, ...(problem !== undefined && { problem }) };
 }
 
@@ -107,17 +107,6 @@ async function retryFailedJobs(q: FullClient, queues: Iterable<string>, log: (li
       if (!isQuorateError(error)) throw error;
       log(`! failed messages of ${queue} may still wait for their retry: ${error.message}`);
     }
-  }
-}
-
-/** @returns false if the store is of an earlier release, which refuses the field */
-async function declareWithProtocol(writer: RecipeContext, declaration: Declaration): Promise<boolean> {
-  try {
-    await declareJob(writer, { ...declaration, target: { protocol: "jobs", ...declaration.target } });
-    return true;
-  } catch (error) {
-    if (isReason(error, "badField") && error.message.includes("protocol")) return false;
-    throw error;
   }
 }
 

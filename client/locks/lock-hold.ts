@@ -9,7 +9,7 @@ import { overlay } from "../../core/overlay.ts";
 import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Queueing } from "../../core/recipes/queueing.ts";
 import { createdAt, deleteOp, oneKey, txnOf } from "../../core/recipes/requests.ts";
-import { isUnknown, withUnknownOutcome } from "../../core/recipes/retry.ts";
+import { isUnknown } from "../../core/recipes/retry.ts";
 import { Hold, type ReleasingResult } from "../../core/recipes/session/hold.ts";
 import type { Compare, TxnRequest, TxnResult } from "../../core/store/command.ts";
 import { Txn, type TxnDone } from "../keys/txn.ts";
@@ -158,16 +158,7 @@ async function sendGuarded(
   }
   const headers = { ...alwaysRetried(context.host, options.idempotencyKey).headers, "quorate-guard": hold.guardHeader };
   const call = { method: "POST", headers, body: messageJson(txnMessage(request)), repeatable: true, batchable: true, decode: parseResult };
-  const send = (release: boolean) => store.call({ ...call, ...QUEUEING, path: pathWith("/v1/txn", { release }) }, options.signal);
-  try {
-    return await send(endsLease);
-  } catch (refusal) {
-    if (!isReason(refusal, "badField") || refusal.details["field"] !== "release") throw refusal;
-    // A server of an earlier release. If a newer member has applied another delivery, the shared idempotency key stops this one.
-    return send(false).catch((error: unknown) => {
-      throw isUnknown(refusal) || isReason(error, "keyReused") ? withUnknownOutcome(error) : error;
-    });
-  }
+  return store.call({ ...call, ...QUEUEING, path: pathWith("/v1/txn", { release: endsLease }) }, options.signal);
 }
 
 function parseResult(body: string): ReleasingResult {

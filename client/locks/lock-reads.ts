@@ -1,7 +1,7 @@
-/** Reads keys together with the grant of a lock, or after it if the store cannot do that. */
+/** Reads keys together with the grant of a lock, or after it with etcd, custom stores and long lists of keys. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
-import { errBadField, errSessionLost, isReason } from "../../core/errors.ts";
+import { errBadField, errSessionLost } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../../core/recipes/requests.ts";
@@ -9,12 +9,10 @@ import { commit } from "../../core/recipes/retry.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
 import type { KeyValue, Operation } from "../../core/store/command.ts";
 import type { Entry } from "../keys/keys.ts";
-import { resumedCall } from "../transport/resumed-call.ts";
 import type { TypedKey } from "../keys/txn.ts";
 import { type KeyValueMessage, keyValueOf } from "../wire/v1-messages.ts";
-import type { Call, OperationStore } from "../wire/wire.ts";
+import type { OperationStore } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
-import { type RequestIdentity, alwaysRetried } from "../wire/request-id.ts";
 import { decodeValue, keySource } from "../keys/decode.ts";
 
 type ReadKey = string | TypedKey<never, unknown>;
@@ -58,11 +56,9 @@ export class LockReader {
   readonly #keys: readonly NamedKey[];
   readonly #reads: readonly Operation[];
   /** undefined if the keys are read separately. */
-  #query: string | undefined;
+  readonly #query: string | undefined;
   /** What the latest response has carried. */
   #granted: readonly KeyValue[] | undefined;
-  /** For the headers of a request that was sent again without the keys, its new ID. */
-  readonly #newIds = new Map<Call<unknown>["headers"], RequestIdentity>();
 
   /** @throws QuorateError `badField` */
   constructor(context: RecipeContext, read: LockRead, options: LockOptions) {
@@ -90,29 +86,13 @@ export class LockReader {
       get seen() {
         return store.seen;
       },
-      call: (call, signal) => {
-        if (this.#query && call.method === "POST") return this.#send(store, call, signal);
-        // The cancellation of a request must have the ID with which that was sent last.
-        return store.call({ ...call, ...this.#newIds.get(call.headers) }, signal);
+      call: async (call, signal) => {
+        if (!this.#query || call.method !== "POST") return store.call(call, signal);
+        const response = await store.call({ ...call, path: call.path + this.#query }, signal);
+        this.#granted = (response as { readonly values?: readonly KeyValueMessage[] }).values?.map(keyValueOf);
+        return response;
       },
     };
-  }
-
-  async #send<T>(store: OperationStore, call: Call<T>, signal: AbortSignal | undefined): Promise<T> {
-    const { host } = this.#context;
-    const sentMs = host.monotonicMs();
-    try {
-      const response = await store.call({ ...call, path: call.path + this.#query }, signal);
-      this.#granted = (response as { readonly values?: readonly KeyValueMessage[] }).values?.map(keyValueOf);
-      return response;
-    } catch (error) {
-      if (!isReason(error, "badField") || error.details["field"] !== "read") throw error;
-    }
-    // A server of an earlier release. The request differs, so it needs a new ID; its lease still makes it idempotent.
-    this.#query = this.#granted = undefined;
-    await this.checkPermission();
-    if (call.headers) this.#newIds.set(call.headers, alwaysRetried(host));
-    return store.call(resumedCall({ ...call, ...this.#newIds.get(call.headers) }, host.monotonicMs() - sentMs), signal);
   }
 
   /** Returns the decoded entries by name. @throws QuorateError `badValue`, `permissionDenied`, `sessionLost` */

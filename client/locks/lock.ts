@@ -175,15 +175,12 @@ export function releaseLock(context: RecipeContext, name: string, lease: LeaseId
  * @returns the former holder; null if there was none
  */
 export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
-  const path = pathWith(resourceOf(name).at, { force: true, id: randomLease(context) });
-  const call = callOf<LockEntry | null>("DELETE", path, undefined, undefined, {
-    ...alwaysRetried(context.host),
-    decode: (body) => (body === "" ? null : parseResponse<LockEntry>(body, "lease")),
-  });
   const store = operationStore(context);
-  // A server of an earlier release does not know the ID.
-  const entry = store && (await unless("badField", store.call(call), undefined));
-  return entry === undefined ? breakHere(context, name) : entry && withJson({ ...entry, fence: BigInt(entry.fence) });
+  if (store === undefined) return breakHere(context, name);
+  const path = pathWith(resourceOf(name).at, { force: true, id: randomLease(context) });
+  const decode = (body: string): LockEntry | null => (body === "" ? null : parseResponse<LockEntry>(body, "lease"));
+  const entry = await store.call(callOf("DELETE", path, undefined, undefined, { ...alwaysRetried(context.host), decode }));
+  return entry && withJson({ ...entry, fence: BigInt(entry.fence) });
 }
 
 /**

@@ -40,7 +40,7 @@ export function cancellableRequest(context: RecipeContext, store: OperationStore
       decode: (body, headers) => parseResponse<undefined>(body) ?? headers.get("idempotent-replayed") !== null,
     });
     try {
-      // Only a replay shows that the ID is recorded. The first releases ignore it.
+      // Only a replay shows that the ID is recorded. A store ignores it before state-machine version 6.
       const isRecorded = (await store.call(release)) || (await store.call(release));
       return !isRecorded || host.monotonicMs() - sentMs > RECORD_MS;
     } catch (error) {

@@ -12,7 +12,7 @@ type Batcher = (part: Part<AsOf>) => Promise<AsOf>;
 const collecting = /* @__PURE__ */ new WeakMap<OperationStore, Map<string, Batcher>>();
 
 /**
- * Acknowledges a message. An earlier server release refuses a request with several receipts, and each is then sent alone.
+ * Acknowledges a message.
  * @param path of the operation @throws QuorateError `receiptExpired`; `badField`; the signal's reason
  */
 export async function sendAcknowledgement(store: OperationStore, path: string, receipt: string, signal?: AbortSignal): Promise<AsOf> {

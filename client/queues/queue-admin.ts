@@ -6,21 +6,19 @@ import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
-import { parseResponse, sendRead, callOf, unless } from "../wire/calls.ts";
+import { parseResponse, requireField, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 
-interface StateMessage extends Omit<QueueState, "oldestAtMs"> {
+interface StateMessage extends QueueState {
   readonly oldestAgeMs: number | null;
-  /** Earlier server releases report only the age. */
-  readonly oldestAtMs?: number | null;
 }
 
 /** Counts the messages in each state. */
 export function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
   return runOperation("queueState", local.queueState, [context, name, options], async (store) => {
-    const { oldestAgeMs: age, oldestAtMs: at, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
-    return { ...state, oldestAtMs: at ?? (age === null ? null : Math.round(context.host.clockMs() - age)) };
+    const { oldestAgeMs: _, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
+    return requireField(state, "oldestAtMs");
   });
 }
 

@@ -49,7 +49,13 @@ export async function runRetries(context: RecipeContext, name: string, options?:
 
 /** Makes one message visible. @returns false if it does not wait for a retry */
 export async function runRetry(context: RecipeContext, name: string, id: string, options?: CallOptions): Promise<boolean> {
-  const call = callOf<void>("POST", `${queuePath(name)}/retries/${segmentOf(id, "id")}/run`, undefined, undefined, alwaysRetried(context.host));
+  const call = callOf<void>(
+    "POST",
+    `${queuePath(name)}/retries/${segmentOf(id, "id")}/run`,
+    undefined,
+    undefined,
+    alwaysRetried(context.host),
+  );
   return (await unless("keyAbsent", serverOf(context, "retrying messages").call(call, options?.signal), false)) !== false;
 }
 

@@ -4,7 +4,7 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
-import { callOf, unless } from "../wire/calls.ts";
+import { callOf, requireField, unless } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { type Target, pushServer, sendCommand } from "../push/target.ts";
 import { formatDuration } from "../warnings.ts";
@@ -23,8 +23,7 @@ export async function putSchedule(
   const store = target === undefined ? operationStore(context) : pushServer(context);
   if (store === undefined) return putHere(context, name, schedule, options);
   checkSchedule(schedule);
-  const { everyMs: every, cron, tz, queue, body, catchUp } = schedule;
-  const overlap = schedule.overlap === "skip" ? "skip" : undefined; // earlier releases refuse the field
+  const { everyMs: every, cron, tz, queue, body, catchUp, overlap } = schedule;
   return store.call(
     callOf(
       "PUT",
@@ -80,8 +79,7 @@ export interface ScheduleStatus extends Omit<Schedule, "everyMs"> {
   by?: string;
 }
 
-/** Members of earlier releases omit these fields. */
-const withDefaults = (status: ScheduleStatus): ScheduleStatus => ({ ...status, paused: status.paused ?? false, runs: status.runs ?? [] });
+const requireRuns = (status: ScheduleStatus): ScheduleStatus => requireField(status, "runs");
 
 /**
  * Reads a schedule with the outcomes of its recent runs.
@@ -89,12 +87,12 @@ const withDefaults = (status: ScheduleStatus): ScheduleStatus => ({ ...status, p
  */
 export async function scheduleStatus(context: RecipeContext, name: string, options: CallOptions = {}): Promise<ScheduleStatus | null> {
   const call = callOf<ScheduleStatus>("GET", schedulePath(name), "catchUp");
-  return unless("keyAbsent", pushServer(context).call(call, options.signal).then(withDefaults), null);
+  return unless("keyAbsent", pushServer(context).call(call, options.signal).then(requireRuns), null);
 }
 
 /** Reads the status of all schedules that the caller may read. */
 export async function listScheduleStatuses(context: RecipeContext, options: CallOptions = {}): Promise<ScheduleStatus[]> {
-  return (await pushServer(context).call(callOf<ScheduleStatus[]>("GET", "/v1/schedules", "map"), options.signal)).map(withDefaults);
+  return (await pushServer(context).call(callOf<ScheduleStatus[]>("GET", "/v1/schedules", "map"), options.signal)).map(requireRuns);
 }
 
 /**

@@ -90,7 +90,7 @@ export class LostInstance {
     this.#state = type === "put" ? "listed" : "deleted";
   }
 
-  /** A key that is gone while its lease continues has not expired. Earlier consoles remove an instance in that way. */
+  /** A key that is gone while its lease continues has not expired. Consoles before 0.8 remove an instance in that way. */
   async checkLease({ store }: RecipeContext, signal: AbortSignal): Promise<void> {
     try {
       await store.remaining(this.#lease, { signal });

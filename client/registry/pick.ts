@@ -18,7 +18,7 @@ export async function pickNode(context: RecipeContext, pool: string, options: Pi
   warnUnknown(context.host, "pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
   const { zone, key } = options;
   checkStrategy(context.host, options, key);
-  const strategy = strategyOf(options, key); // earlier servers would use `p2c`
+  const strategy = strategyOf(options, key); // a server of 0.8 would use `p2c`
   return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
     unless(
       "nothingThere",

@@ -37,7 +37,6 @@ export async function takeOver(context: RecipeContext, hold: HoldJson, signal?: 
       ...revokeWithMethod(context, store, session),
     };
   } catch (error) {
-    if (isReason(error, "badField")) return resumeEntry(context, hold, signal); // a server of an earlier release
     if (isReason(error, "staleHolder") || isReason(error, "leaseNotFound")) throw errSessionLost("it has ended", { lease });
     throw error;
   }

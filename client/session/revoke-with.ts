@@ -16,31 +16,27 @@ const ROUTES: Readonly<Record<string, string>> = { rw: "rwlocks", sem: "semaphor
 export function revokeWithMethod({ host }: RecipeContext, store: OperationStore, { mayBeShared }: Session): GuardedMethods {
   return {
     renewWith: (id, guard, signal) => {
-      const renew = (headers: Record<string, string>) =>
-        store.call(callOf<{ ttl: number }>("PUT", `/v1/leases/${id}`, "ttl", undefined, { headers, lane: "renew" }), signal);
-      return renew({ "quorate-guard": guard }).catch((error: unknown) => {
-        if (!isReason(error, "badField")) throw error;
-        return renew({}); // an earlier release of the server
-      });
+      const headers = { "quorate-guard": guard };
+      return store.call(callOf<{ ttl: number }>("PUT", `/v1/leases/${id}`, "ttl", undefined, { headers, lane: "renew" }), signal);
     },
     revokeWith: async (id, key, created) => {
       // After a lost response, a retry finds no key. That must not be reported as a lost hold.
       let isRetry = false;
       const onUnknown = (): void => void (isRetry = true);
-      const once = { headers: { ...retriedIfRecognized(host).headers, "quorate-guard": guardOf(key, created) }, repeatable: false, onUnknown };
+      const { headers, repeatable } = retriedIfRecognized(host);
+      const guarded = { headers: { ...headers, "quorate-guard": guardOf(key, created) }, repeatable, onUnknown };
       // A release by name keeps a lease that has other holds.
       const [, , kind = "", name] = key.split("/");
       const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;
       const sentMs = host.monotonicMs();
       try {
         await store.call(
-          callOf("DELETE", path, undefined, undefined, { ...once, lane: "release", isCleanUp: !mayBeShared, batchable: true }),
+          callOf("DELETE", path, undefined, undefined, { ...guarded, lane: "release", isCleanUp: !mayBeShared, batchable: true }),
         );
         return true;
       } catch (error) {
-        // `badField`: an earlier release of the server.
-        if (!isReason(error, "staleHolder") && !isReason(error, "badField")) throw error;
-        if (isRetry && isReason(error, "staleHolder")) return true;
+        if (!isReason(error, "staleHolder")) throw error;
+        if (isRetry) return true;
         // The store has no record of the request, for example during an upgrade. If the hold ended after the request was sent, a proxy has
         // duplicated the request. The store counts whole milliseconds.
         return Number(error.details["endedMs"]) <= Math.ceil(host.monotonicMs() - sentMs);

@@ -54,7 +54,7 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
     }
   }
   session.check();
-  // Earlier releases returned the same hold to a nested call, which now waits for its own caller.
+  // Clients before 0.4 returned the same hold to a nested call, which now waits for its own caller.
   if (options.wait === undefined && (kind === "locks" || kind === "elections"))
     context.host.warn?.(
       `session already uses ${JSON.stringify(name)}, so this call competes with it. For nested calls use hold.reenter(); otherwise set wait.`,

@@ -78,8 +78,8 @@ export function revocationOf(token: string): { readonly token: string; readonly 
 /** Throws the error of a revocation. A refusal alone proves nothing: the token may be valid in another store, or for another request. */
 export function throwUnlessEnded(error: unknown): void {
   if (isQuorateError(error) && error.details["ended"] === true) return;
-  const isEarlierRelease = isReason(error, "badField") && error.message.includes("keepParent");
-  throw isEarlierRelease
-    ? errUnsupported("the token is not revoked: this release of the store would also revoke its parent, so upgrade it first")
+  const isOldServer = isReason(error, "badField") && error.message.includes("keepParent");
+  throw isOldServer
+    ? errUnsupported("the token is not revoked: a server before 0.7 would also revoke its parent, so upgrade it first")
     : error;
 }

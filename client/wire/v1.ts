@@ -33,6 +33,9 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
   504: "deadlineExceeded",
 };
 
+/** How every release refuses a path, a parameter, a field of the body or a guard that it does not know. */
+const UNKNOWN_INPUT = /json lists all paths|is not a parameter of|must not contain "|is not supported for leases/;
+
 interface Problem {
   readonly status: number;
   /** The reason, in snake case. */
@@ -152,5 +155,6 @@ export function parseProblem(body: string): QuorateError | undefined {
 function errorIn({ type: _, title: __, status, code, detail, ...details }: Problem): QuorateError {
   if (detail === undefined) throw new SyntaxError(`unexpected error ${code}`);
   const reason = code.replace(/_([a-z])/g, (_match, letter: string) => letter.toUpperCase());
-  return new QuorateError(CODES[status] ?? "unknown", reason, detail, details);
+  const message = UNKNOWN_INPUT.test(detail) ? `${detail}. If the server is older than this client, upgrade it first` : detail;
+  return new QuorateError(CODES[status] ?? "unknown", reason, message, details);
 }

@@ -14,7 +14,7 @@ export interface HttpRequest {
   path: string;
   headers?: Readonly<Record<string, string>>;
   /** Text, which is JSON, or a `Uint8Array`. */
-  // `any`, so that programs compile whether they expect a string, as in the first release, or return bytes.
+  // `any`, so that programs compile whether they expect a string, as in 0.1, or return bytes.
   // eslint-disable-next-line typescript/no-explicit-any
   body?: any;
 }
@@ -31,7 +31,7 @@ export interface Call<T> extends HttpRequest, Queueing {
   /** Called when an attempt ends with an unknown outcome. A refusal of a later attempt may then be caused by its effect. */
   onUnknown?: () => void;
   /** @throws QuorateError if the body contains an error; anything else if the body is incomplete because the connection was lost */
-  // `any`, because the first release had no headers, and later ones always had them. Programs of both compile.
+  // `any`, because 0.1 had no headers, and later releases always had them. Programs of both compile.
   // eslint-disable-next-line typescript/no-explicit-any
   decode(body: string, headers?: any): T;
   /** @deprecated not used: the client retries by itself if a member lags, or a lease exists */

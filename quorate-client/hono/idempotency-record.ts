@@ -13,7 +13,7 @@ import { type SharedLease, withSharedLease } from "../../core/recipes/session/sh
 export interface Fingerprint {
   /** Digest of the method, path, query and body. */
   readonly request: string;
-  /** Digest of the headers that may identify the user. Absent with the option `owner`, and in records of earlier releases. */
+  /** Digest of the headers that may identify the user. Absent with the option `owner`, and in records from before 0.3. */
   readonly credentials?: string | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface StoredResponse {
   readonly body: string | null;
 }
 
-/** The value of a record, in JSON. Earlier releases read and write the same keys. */
+/** The value of a record, in JSON. All releases since 0.2 read and write the same keys. */
 export interface Stored extends Fingerprint {
   /** Differs for each claim. */
   readonly by: string;

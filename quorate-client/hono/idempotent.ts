@@ -128,7 +128,7 @@ export function idempotent(client: ClientSource, options: IdempotentOptions = {}
 interface KeyScope {
   readonly isOwned: boolean;
   readonly scope: readonly unknown[];
-  /** Where earlier releases stored this request, if all users shared that place. Such a request is neither replayed nor run again. */
+  /** Where releases before 0.7 stored this request, if all users shared that place. Such a request is neither replayed nor run again. */
   readonly sharedScope?: readonly unknown[];
 }
 
@@ -171,7 +171,7 @@ function responseFor(c: Context, stored: Stored, { request, credentials }: Finge
   if (stored.response === undefined) {
     throw httpError(409, "the first request with this Idempotency-Key is still in progress, or has ended without a known outcome");
   }
-  // A record of an earlier release identifies its user only by the `Authorization` header, which is part of its key.
+  // A record from before 0.3 identifies its user only by the `Authorization` header, which is part of its key.
   const isLegacy = stored.credentials === undefined && credentials !== undefined;
   if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) throw errUnknownUser();
   return stored.response;

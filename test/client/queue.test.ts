@@ -2,7 +2,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, connectAll, json } from "../../client/all.ts";
-import { acknowledge } from "../../client/queues/queue-operations.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
@@ -107,7 +106,7 @@ test("more dead messages than a request has time for are delivered again, as lon
   let [dead, least] = [5, 0];
   const keys = new Set<string | null>();
   const fetch = async (url: string | URL | Request, init?: RequestInit): Promise<Response> => {
-    if (init?.method === "GET") return Response.json({ dead, oldestAgeMs: null, revision: 1 });
+    if (init?.method === "GET") return Response.json({ dead, oldestAgeMs: null, oldestAtMs: null, revision: 1 });
     keys.add(new Headers(init?.headers).get("idempotency-key"));
     dead = Math.max(least, dead - 1);
     if (dead === 0) return Response.json({ count: 5 });
@@ -133,23 +132,5 @@ describe("acknowledgements that are made at the same moment", () => {
     expect(await outcomesOf(taken.map((message) => message.ack()))).toEqual(["done", "receiptExpired", "done", "done"]);
     expect(network.requests.length - before).toBe(2);
     expect(await store.run(jobs.state())).toMatchObject({ inFlight: 0, dead: 1 });
-  });
-
-  test("are sent one by one to a server that refuses a list", async () => {
-    const refusal = { status: 400, code: "bad_field", detail: 'body: must not contain "receipts"' };
-    const bodies: unknown[] = [];
-    const fetch = async (_: unknown, init?: RequestInit): Promise<Response> => {
-      const body = JSON.parse(init!.body as string) as object;
-      bodies.push(body);
-      return "receipts" in body
-        ? Response.json(refusal, refusal)
-        : new Response(null, { status: 204, headers: { "quorate-revision": "7" } });
-    };
-    const earlier = connectAll({ url: "http://x", fetch });
-    expect(await Promise.all(["a", "b"].map((receipt) => acknowledge(earlier, "jobs", receipt)))).toEqual([
-      { revision: 7 },
-      { revision: 7 },
-    ]);
-    expect(bodies).toEqual([{ receipts: ["a", "b"] }, { receipt: "a" }, { receipt: "b" }]);
   });
 });

@@ -6,8 +6,9 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type * as everything from "../../client/all.ts";
-import { type FullClient, breakLock, connectAll } from "../../client/all.ts";
+import { type FullClient, breakLock, connectAll, putSchedule, scheduleStatus } from "../../client/all.ts";
 import type { Platform } from "../../client/host.ts";
+import { oneKey } from "../../core/recipes/requests.ts";
 import { TestStore } from "../../testing/test-store.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 
@@ -77,23 +78,30 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`clients of the first release and of
     }
   });
 
-  test("this build's single-request operations also work with a store of the first release", async () => {
+  test("this build tells its user to upgrade a store of the first release", async () => {
     const path = join(release, "testing", "test-store.ts");
     const first = (await import(/* @vite-ignore */ pathToFileURL(path).href)) as { readonly TestStore: typeof TestStore };
     await using theirs = await first.TestStore.start();
-    const { time } = theirs;
-    const network = theirs.client().network;
-    const q = connectAll({ url: "http://store.test", fetch: network.fetch, platform: platformOf(time) });
-    const run = <T>(work: Promise<T>): Promise<T> => theirs.run(work);
-    const [lock, writer] = [await run(q.lock("l")), await run(q.rwlock("w").write())];
-    const taken = await run(q.resume(lock.toJSON()));
-    expect(taken.guardHeader).toBe(lock.guardHeader);
-    expect((await run(breakLock(q, "l")))?.lease).toBe(lock.lease);
-    await expect(run(q.resume(lock.toJSON()))).rejects.toMatchObject({ reason: "sessionLost" });
-    const reader = await run(writer.downgrade());
-    expect([reader.mode, reader.fence]).toEqual(["read", writer.fence]);
-    await run(q.counter("c").set(5n));
-    expect(await run(q.counter("c").get())).toBe(5n);
-    await run(q.task("t").direct("v1"));
+    const q = connectAll({ url: "http://store.test", fetch: theirs.client().network.fetch, platform: platformOf(theirs.time) });
+    const lock = await theirs.run(q.lock("l", { read: [] }));
+    await theirs.run(putSchedule(q, "s", { everyMs: 60_000, queue: "q", body: "", catchUp: "none" }));
+    const calls: Record<string, () => Promise<unknown>> = {
+      "lock with read": () => q.lock("other", { read: ["n"] }),
+      commitAndRelease: () => lock.txn().put("n", "1").commitAndRelease(),
+      resume: () => q.resume(lock.toJSON()),
+      renew: () => lock.renew(),
+      breakLock: () => breakLock(q, "l"),
+      release: () => lock.release(),
+      "queue state": () => q.queue("q").state(),
+      "schedule status": () => scheduleStatus(q, "s"),
+      "an unknown route": () => q.queue("q").target.attempts(),
+      watch: () =>
+        q.store
+          .watch({ ...oneKey(lock.key), startRevision: 1 })
+          [Symbol.asyncIterator]()
+          .next(),
+    };
+    for (const [name, call] of Object.entries(calls)) await expect(theirs.run(call()), name).rejects.toThrow("upgrade it first");
+    expect([await theirs.run(q.kv.get("n")), (await theirs.run(q.lockState("l"))).holder?.lease]).toEqual([null, lock.lease]);
   });
 });

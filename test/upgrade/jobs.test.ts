@@ -19,8 +19,6 @@ async function startStoreOf(release: string): Promise<TestStore> {
 }
 
 describe.skipIf(!hasRelease(WITHOUT_REPORTS))(`with the release ${WITHOUT_REPORTS} (${NEEDS_HISTORY})`, () => {
-  testRetryControl(() => startStoreOf(WITHOUT_REPORTS));
-
   test("its route runs jobs that either release has declared, and no check", async () => {
     const { store, handler, define, sync, enqueue, state } = await setUp();
     const sdk = await loadSdk(WITHOUT_REPORTS);
@@ -35,12 +33,19 @@ describe.skipIf(!hasRelease(WITHOUT_REPORTS))(`with the release ${WITHOUT_REPORT
     expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 2]);
   });
 
-  test("its store learns the outcome of a long run from the status, and sync warns", async () => {
-    const { store, handler, problem, enqueue, attempts } = await setUp(startStoreOf(WITHOUT_REPORTS));
-    expect(problem).toContain("upgrade");
+  test("the targets that it has declared learn the outcome of a long run from the status, until the next sync", async () => {
+    const { store, handler, define, sync, enqueue, attempts } = await setUp();
+    await sync(define(await loadSdk(WITHOUT_REPORTS)));
     handler.mockImplementationOnce(() => store.time.sleep(20_000).then(() => Promise.reject(new Error("late"))));
     await enqueue(MINUTE);
     expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", status: 500, response: "Error: late" }]);
+  });
+
+  test("its store has to be upgraded before a sync", async () => {
+    await using store = await startStoreOf(WITHOUT_REPORTS);
+    const jobs = current.defineJobs({ mail: current.job({}, () => {}) }, { client: connectTo(current, store), secret });
+    await expect(store.run(jobs.sync({ url, log: () => {} }))).rejects.toThrow("upgrade it first");
+    expect(store.keys("/quorate/push")).toEqual({});
   });
 });
 
@@ -84,11 +89,11 @@ async function expectNoForms(sdk: typeof current): Promise<void> {
   expect(ran).toEqual(new Set(["refresh", "tick"]));
 }
 
-/** Declares and runs a job with input and a cron job. The client and the route both come from `sdk`. */
-async function expectJobsRun(sdk: typeof current, store: TestStore): Promise<void> {
+/** The clients of a test store are those of its own release. */
+function connectTo(sdk: typeof current, store: TestStore): current.FullClient {
   const { time } = store;
   const { q: own, network } = store.client();
-  const q = sdk.connectAll({
+  return sdk.connectAll({
     url: "http://store.test",
     fetch: network.fetch,
     platform: {
@@ -98,6 +103,13 @@ async function expectJobsRun(sdk: typeof current, store: TestStore): Promise<voi
       randomBytes: (count) => crypto.getRandomValues(new Uint8Array(count)),
     },
   });
+}
+
+/** Declares and runs a job with input and a cron job. The client and the route both come from `sdk`. */
+async function expectJobsRun(sdk: typeof current, store: TestStore): Promise<void> {
+  const { time } = store;
+  const { q: own } = store.client();
+  const q = connectTo(sdk, store);
   const runs: { order: string; deliveries: number }[] = [];
   const scheduled: number[] = [];
   const onError = vi.fn<() => void>();

@@ -1,12 +1,11 @@
-/** A locked update falls back to separate requests with servers that have neither `read` nor `release`. */
+/** A locked update works with the newest release, and with etcd, where it takes separate requests. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { type ConnectOptions, connect } from "../../client/all.ts";
 import { etcdWire } from "../../client/etcd.ts";
-import { NEEDS_HISTORY, NEWEST_RELEASE, OLDER_RELEASES, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { etcdVersion, startEtcd } from "../helpers/start-etcd.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
-import { onlyInMatrix } from "../helpers/matrix.ts";
 
 async function expectUpdates(options: ConnectOptions): Promise<void> {
   const background: Promise<unknown>[] = [];
@@ -33,13 +32,11 @@ async function expectUpdates(options: ConnectOptions): Promise<void> {
   expect(await q.kv.get("n")).toMatchObject({ value: "3", version: 3 });
 }
 
-for (const release of [...onlyInMatrix(...OLDER_RELEASES), NEWEST_RELEASE]) {
-  test.skipIf(!hasRelease(release))(`with a server of ${release} (${NEEDS_HISTORY})`, async () => {
-    const server = await startQuorate({ script: join(unpackRelease(release), "runtime-node", "quorate.js") });
-    onTestFinished(() => server.stop());
-    await expectUpdates({ url: server.url });
-  });
-}
+test.skipIf(!hasRelease(NEWEST_RELEASE))(`with a server of ${NEWEST_RELEASE} (${NEEDS_HISTORY})`, async () => {
+  const server = await startQuorate({ script: join(unpackRelease(NEWEST_RELEASE), "runtime-node", "quorate.js") });
+  onTestFinished(() => server.stop());
+  await expectUpdates({ url: server.url });
+});
 
 test.skipIf(etcdVersion() === undefined)("with etcd", async () => {
   const server = await startEtcd();
