@@ -1,5 +1,5 @@
 /** The lint rules. An override replaces the options of a rule, so each folder lists all of its forbidden imports. */
-import { defineConfig } from "oxlint";
+import { type OxlintOverride, defineConfig } from "oxlint";
 
 const NODE_BUILTINS = ["node:*", "fs", "path", "crypto", "os", "net", "http", "worker_threads"];
 const RUNTIMES = ["**/runtime-node/**", "**/runtime-worker/**", "**/runtime-browser/**"];
@@ -22,6 +22,39 @@ const CORE = [
   NO_CLIENT,
   NO_TESTS,
 ];
+const CLIENT = [
+  {
+    group: NODE_BUILTINS,
+    message: "The client runs everywhere: fetch, timers and Web Crypto are all it asks of its host (client/host.ts).",
+  },
+  {
+    group: ["**/api/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
+    message: "The client is small: it has nothing of the server but core/recipes, core/bytes and core/errors.",
+  },
+  {
+    group: ["**/store/**"],
+    allowTypeImports: true,
+    message: "The client has types of the store only; what it does is done through core/recipes/client-port.ts.",
+  },
+  {
+    group: ["**/adapters/**", "**/runtime-node/**", "**/runtime-worker/**", "**/runtime-browser/**"],
+    message: "The client runs without a server beside it.",
+  },
+  NO_TESTS,
+];
+/** The lower folders of the client, lowest first. Each may import only those before it, and none of the recipes' folders. */
+const CLIENT_LAYERS = ["wire", "transport", "operations", "keys"];
+
+function layerRules(folder: string, index: number): OxlintOverride {
+  const allowed = [...CLIENT_LAYERS.slice(0, index), ".."];
+  const higher = CLIENT_LAYERS.slice(index + 1).map((name) => `**/${name}/**`);
+  const group = ["../*/**", ...allowed.map((name) => `!../${name}/**`), ...higher];
+  const message = `The client's lower folders import in one direction: ${CLIENT_LAYERS.toReversed().join(" > ")}.`;
+  return {
+    files: [`client/${folder}/**/*.ts`],
+    rules: { "no-restricted-imports": ["error", { patterns: [...CLIENT, { group, message }] }] },
+  };
+}
 
 export default defineConfig({
   plugins: ["typescript", "import", "unicorn", "oxc"],
@@ -139,31 +172,7 @@ export default defineConfig({
     {
       files: ["client/**/*.ts"],
       rules: {
-        "no-restricted-imports": [
-          "error",
-          {
-            patterns: [
-              {
-                group: NODE_BUILTINS,
-                message: "The client runs everywhere: fetch, timers and Web Crypto are all it asks of its host (client/host.ts).",
-              },
-              {
-                group: ["**/api/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
-                message: "The client is small: it has nothing of the server but core/recipes, core/bytes and core/errors.",
-              },
-              {
-                group: ["**/store/**"],
-                allowTypeImports: true,
-                message: "The client has types of the store only; what it does is done through core/recipes/client-port.ts.",
-              },
-              {
-                group: ["**/adapters/**", "**/runtime-node/**", "**/runtime-worker/**", "**/runtime-browser/**"],
-                message: "The client runs without a server beside it.",
-              },
-              NO_TESTS,
-            ],
-          },
-        ],
+        "no-restricted-imports": ["error", { patterns: CLIENT }],
         "no-restricted-globals": [
           "error",
           { name: "process", message: "Settings come through connect(), or client/env.ts for hosts that have an environment." },
@@ -175,6 +184,7 @@ export default defineConfig({
         ],
       },
     },
+    ...CLIENT_LAYERS.map(layerRules),
     {
       files: ["console/*.tsx", "console/{api,pages,state}.ts", "console/{parts,pages}/**"],
       rules: {

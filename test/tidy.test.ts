@@ -197,6 +197,10 @@ const PLANTS: readonly (readonly [path: string, text: string, report: readonly s
   ["client/a10.ts", 'import "zod";\n', ["no-restricted-imports", "nothing of the server"]],
   ["client/a11.ts", 'import "node:fs";\n', ["no-restricted-imports", "runs everywhere"]],
   ["client/a12.ts", "export const chance = (): number => Math.random();\n", ["no-restricted-properties", "randomBytes"]],
+  ["client/wire/a13.ts", 'import "../transport/a.ts";\n', ["no-restricted-imports", "one direction"]],
+  ["client/transport/node/a14.ts", 'import "../../operations/a.ts";\n', ["no-restricted-imports", "one direction"]],
+  ["client/keys/a15.ts", 'import "../queues/a.ts";\n', ["no-restricted-imports", "one direction"]],
+  ["client/keys/a16.ts", 'import "node:fs";\n', ["no-restricted-imports", "runs everywhere"]],
   ["core/b1.ts", "export const now = (): number => Date.now();\n", ["no-restricted-globals", "clock-port"]],
   ["core/b2.ts", "export const later = (f: () => void): unknown => setTimeout(f, 1);\n", ["no-restricted-globals", "tick()"]],
   ["core/b3.ts", "export const id = (): string => crypto.randomUUID();\n", ["no-restricted-properties", "randomBytes"]],
@@ -225,6 +229,7 @@ const CLEAN: readonly (readonly [path: string, text: string])[] = [
   ["core/replica/a.ts", "export type A = number;\n"],
   ["runtime-node/a.ts", "export type A = number;\nconsole.log(Date.now(), Math.random());\n"],
   ["client/a.ts", 'import type { A as B } from "../core/store/a.ts";\nexport type A = B;\n'],
+  ["client/operations/a.ts", 'import "../../core/d5.ts";\nimport "../a.ts";\nimport "../transport/a.ts";\n'],
   ["adapters/some/a.ts", 'import "node:fs";\nexport type A = number;\n'],
 ];
 
