@@ -281,7 +281,7 @@ type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" 
 
 /** Creates the dependencies of the v1 API that all stores share, including the cluster event log. */
 function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
-  const { settings, replica, transport, version, directory } = local;
+  const { settings, replica, transport, version, commit, directory } = local;
   const links = (): readonly TransportStats[] => transport.stats();
   const notes = new NotesFile(directory);
   const eventLog: ClusterEventLog = new ClusterEventLog({
@@ -308,6 +308,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
     version,
+    commit,
     isDurable: true,
     nextTick,
     prober: checkHosts && nodeProber(new HostGuard(checkHosts, { setting: CHECK_HOSTS_FLAG, wildcardIncludesLocal: true })),

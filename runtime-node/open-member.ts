@@ -33,7 +33,7 @@ import { type Logger, logCallback } from "./observability/logger.ts";
 import { throttleLog } from "./observability/log-throttle.ts";
 import { PauseMeter, measurePauses } from "./observability/pause-meter.ts";
 import { openTracing } from "./observability/tracing.ts";
-import { packageVersion } from "./package-version.ts";
+import { packageCommit, packageVersion } from "./package-version.ts";
 import { allStores } from "./process/all-stores.ts";
 import { MemoryGuard } from "./process/memory-guard.ts";
 import { pressureOn } from "./process/memory.ts";
@@ -71,7 +71,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const removed = new Promise<void>((settle) => (onRemoved = settle));
   const peers = { tls: security.peerTls, connectionsMax: limits.descriptors.peers, logBytes: limits.shares.logBytes };
   const { consensus, transport, checkFounders } = consensusOf(settings, tracing.storage(storage), logger, peers, rootPassword);
-  const version = packageVersion();
+  const [version, commit] = [packageVersion(), packageCommit()];
   const shared = sharedSettingsOf(settings);
   const everyMs = parseDuration(settings["backup-every"])!;
   const facts = async (): Promise<MemberFacts> => {
@@ -88,7 +88,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     });
     const record = backupRecord();
     const backups = record && { backups: { succeededMs: record.succeededMs, attempts: record.attempts, everyMs } };
-    return { ...own, settings: shared, leases: leaseFacts(replica, limits.max.leases), ...backups };
+    return { ...own, commit, settings: shared, leases: leaseFacts(replica, limits.max.leases), ...backups };
   };
   /** Set if backups are scheduled. */
   let backupRecord: () => BackupRecord | undefined = () => undefined;
@@ -145,6 +145,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     onNotice,
     directory,
     version,
+    commit,
     measures,
     pauses,
     scheduler,

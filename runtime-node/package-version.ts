@@ -1,5 +1,5 @@
 /** Reads the version of this program from package.json, which is one directory up in the repository and two in the package. */
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 
 export function packageVersion(): string {
   for (const path of ["../package.json", "../../package.json"]) {
@@ -11,4 +11,10 @@ export function packageVersion(): string {
     }
   }
   return "unknown";
+}
+
+/** The commit that the package was built from; undefined in the repository, and if it was built without Git. */
+export function packageCommit(): string | undefined {
+  const file = new URL("../commit.txt", import.meta.url);
+  return existsSync(file) ? readFileSync(file, "utf8").trim() : undefined;
 }

@@ -13,6 +13,7 @@ import { isConnectionError } from "../adapters/node-http/connections/connection-
 import { hostOf } from "./host.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
 import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
+import { packageCommit, packageVersion } from "./package-version.ts";
 import { rootPasswordIn } from "./root-password.ts";
 import { type RunningServer, startServer } from "./server.ts";
 import { SETTING_NAMES, type Settings } from "./config/settings.ts";
@@ -99,7 +100,8 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   await Promise.resolve(); // lets the handler above run first, if the member's own log already has its removal
   if (removed) return;
   if (!outputs.hasStandardOutput) console.log(banner(server, settings, hasRootPassword));
-  logger.info({ urls, dataDirectory, pid: process.pid, runtime: runtimeName() }, "listening");
+  const build = { version: packageVersion(), commit: packageCommit() };
+  logger.info({ urls, dataDirectory, pid: process.pid, ...build, runtime: runtimeName() }, "listening");
   void serving.then(() => {
     logger.info("ready to serve");
     notifyReady(process.env, (reason) => logger.warn(`systemd does not know that the server is ready: ${reason}`));

@@ -45,6 +45,7 @@ import type { Bucket } from "./bucket.ts";
 import { after, clock, every, randomBytes, randomId } from "./host.ts";
 import type { Settings } from "./settings.ts";
 import { Scheduler } from "../core/flow/scheduler.ts";
+import { COMMIT } from "./version.ts";
 
 /** The same as in etcd with its default election timeout. */
 const MIN_LEASE_TTL_SECONDS = 2;
@@ -290,6 +291,7 @@ export class NamespaceMember {
       onWarning: (message, details) => onNotice("warn", message, details),
       onJobRefused: ({ job, subject, error }) => onError(error, { what: `${job} ${subject}` }),
       version,
+      commit: COMMIT,
       nextTick,
       namespaceExists: () => this.exists,
       leasePolicy: new QuietLeases(this.replica, settings.quotaBytes),

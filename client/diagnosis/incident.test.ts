@@ -15,7 +15,7 @@ const REPORT: Incident = {
       name: "a",
       role: "leader",
       reachable: true,
-      version: "0.1.0",
+      version: "0.9.0",
       lag: 3,
       diskBytes: 2 ** 20,
       freeBytes: 2 ** 31,
@@ -40,14 +40,14 @@ const REPORT: Incident = {
   },
   seenBy: "1",
   time: SINCE,
-  version: "0.1.0",
+  version: "0.9.0",
 };
 
 test("each finding stays on one line, whatever characters names contain", () => {
   expect(incidentLines(REPORT).map(({ what, state, found }) => `${state} ${what}: ${found}`)).toEqual([
     `warning cluster: b cannot be reached from a. This began at ${AT}. Everything works. Start b.`,
     "bad alarm of member b: NOSPACE",
-    "warning member a: leader, version 0.1.0, 3 log entries behind, 1 MiB allocated on disk, 2,048 MiB free, writes took up to 12 ms, clock 5.0 s behind; the disk hangs",
+    "warning member a: leader, version 0.9.0, 3 log entries behind, 1 MiB allocated on disk, 2,048 MiB free, writes took up to 12 ms, clock 5.0 s behind; the disk hangs",
     `bad member b: not reachable since ${AT}: refused`,
     "ok member c: follower",
     `warning service api/1\ufffd2: critical: timeout since ${AT}`,
@@ -108,4 +108,17 @@ test("a report says what it has not examined, also that of an earlier release", 
     expect.stringContaining("older ones may be missing"),
     expect.stringContaining("not all queues and topics were examined"),
   ]);
+});
+
+test("members of different builds are pointed out, and a Worker's member has the version of its report", () => {
+  const member = { role: "follower", reachable: true, version: "0.9.0", commit: "0a1b2c3d" } as const;
+  const linesOf = (...others: readonly object[]): string[] => {
+    const members = [{ version: undefined }, ...others].map((one, at) => ({ ...member, id: `${at}`, name: `m${at}`, ...one }));
+    const lines = incidentLines({ ...REPORT, seenBy: "0", commit: member.commit, members: members as [] });
+    return lines.filter(({ what }) => what === "versions" || what === "member m0").map(lineText);
+  };
+  expect(linesOf({}, { version: undefined, commit: undefined })).toEqual(["ok      member m0: follower, version 0.9.0 (0a1b2c3d)"]);
+  expect(linesOf({}, { version: "0.1.0", commit: undefined })[1]).toMatch(
+    /^warning versions: the members differ: 0.9.0 \(0a1b2c3d\) on m0 and m1; 0.1.0 \(0.8 or earlier\) on m2\./,
+  );
 });

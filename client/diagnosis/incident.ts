@@ -84,6 +84,7 @@ export interface Incident {
   readonly seenBy: string;
   readonly time?: number;
   readonly version: string;
+  readonly commit?: string;
 }
 
 export type IncidentState = "ok" | "warning" | "bad";
@@ -96,6 +97,7 @@ export interface IncidentMember {
   readonly problem?: string;
   readonly since?: number;
   readonly version?: string;
+  readonly commit?: string;
   readonly lag?: number;
   readonly diskBytes?: number;
   readonly freeBytes?: number;
@@ -173,6 +175,8 @@ export interface IncidentLine {
   readonly found: string;
 }
 
+/** The version that releases 0.1 to 0.8 all report. */
+const UNNUMBERED = "0.1.0";
 const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem: "semaphore", barriers: "barrier" } as const;
 const JOBS = { target: "push target", schedule: "schedule", subscription: "subscription", check: "health check" } as const;
 const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } as const;
@@ -376,6 +380,24 @@ export function upgradeHoldLines({ upgradeHoldEndsAt: endsAt, time = 0 }: Partia
   return [{ what: "upgrade hold", state: isOverdue ? "warning" : "ok", found }];
 }
 
+/** The version of a member with its commit, such as "1.2.3 (0a1b2c3d)"; undefined if it has not reported one. */
+export function buildOf(incident: Incident, memberId: string): string | undefined {
+  // A Worker reports its version only for the store as a whole.
+  const { version, commit } = (memberId === incident.seenBy ? incident : incident.members.find(({ id }) => id === memberId)) ?? {};
+  if (version === UNNUMBERED) return `${version} (0.8 or earlier)`;
+  return commit === undefined ? version : `${version} (${commit})`;
+}
+
+/** A line that names the members of each build, if there are several. */
+export function versionLines(incident: Incident): readonly IncidentLine[] {
+  const known = incident.members.map(({ id, name }) => ({ name, build: buildOf(incident, id) })).filter(({ build }) => build !== undefined);
+  const builds = [...new Set(known.map(({ build }) => build))];
+  if (builds.length < 2) return [];
+  const namesOf = (wanted: string | undefined): string[] => known.filter(({ build }) => build === wanted).map(({ name }) => name);
+  const groups = builds.map((build) => `${build} on ${new Intl.ListFormat("en").format(namesOf(build))}`);
+  return [{ what: "versions", state: "warning", found: `the members differ: ${groups.join("; ")}. Finish the upgrade, or roll it back` }];
+}
+
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
   const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, deadLetters } = incident;
@@ -395,9 +417,11 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     })),
     ...members.map((one) => {
       const what = `member ${one.name}`;
-      if (!one.reachable || reachesMajority(incident)) return { what, state: stateOf(one), found: memberText(one) };
-      return { what, state: "warning" as const, found: `running, but without a majority; ${memberText(one)}` };
+      const found = memberText(one, buildOf(incident, one.id));
+      if (!one.reachable || reachesMajority(incident)) return { what, state: stateOf(one), found };
+      return { what, state: "warning" as const, found: `running, but without a majority; ${found}` };
     }),
+    ...versionLines(incident),
     ...downLines(incident),
     ...unknownServiceLines(incident),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
@@ -467,14 +491,14 @@ export function stalledText(kind: "queues" | "topics" | "config", consumer: stri
 
 const stateOf = ({ reachable, problem }: IncidentMember): IncidentState => (!reachable ? "bad" : problem === undefined ? "ok" : "warning");
 
-function memberText(member: IncidentMember): string {
+function memberText(member: IncidentMember, build: string | undefined): string {
   const { role, reachable, problem, since, version, lag = 0, diskBytes = 0, freeBytes, slowestWriteMs = 0, aheadMs = 0 } = member;
   if (!reachable) return `not reachable${began(since)}${problem === undefined ? "" : `: ${problem}`}`;
   const wrong = problem === undefined ? "" : `; ${problem}`;
-  if (version === undefined) return `${role}${wrong}`;
+  if (version === undefined) return `${role}${build === undefined ? "" : `, version ${build}`}${wrong}`;
   const details = [
     role,
-    `version ${version}`,
+    `version ${build}`,
     `${lag.toLocaleString("en")} log entries behind`,
     `${mebibytes(diskBytes)} allocated on disk`,
     ...(freeBytes === undefined ? [] : [`${mebibytes(freeBytes)} free`]),

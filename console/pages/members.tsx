@@ -1,4 +1,5 @@
 /** Members with their role, lag, size and alarms. */
+import { buildOf } from "../../client/diagnosis/incident.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { MEMBER_LIST, v3Write } from "../api.ts";
 import { NAMESPACE } from "../base.ts";
@@ -15,8 +16,7 @@ const TONES = { leader: "good", follower: "", learner: "", "no leader": "bad", d
 
 /** Quorate version of a member. The status only reports the emulated etcd version. */
 function releaseOf(id: string): string | undefined {
-  const found = diagnosis.value;
-  return found?.seenBy === id ? found.version : found?.members.find((one) => one.id === id)?.version;
+  return diagnosis.value && buildOf(diagnosis.value, id);
 }
 
 export function Members() {

@@ -59,6 +59,8 @@ export const SHARED_FINDINGS_MAX = 500;
 
 export interface MemberFacts {
   readonly version: string;
+  /** The commit of its build, if it is known. Releases before 0.9 omit it. */
+  readonly commit?: string | undefined;
   /** Its clock, in milliseconds since 1970. */
   readonly clockMs: number;
   /** In milliseconds since 1970. */
@@ -108,6 +110,7 @@ export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   const { version, problems, freeBytes, certificates = [], jobProblems = [], refusedApps = [], settings, leases, backups } = facts;
   const isValid =
     typeof version === "string" &&
+    typeof (facts.commit ?? "") === "string" &&
     Array.isArray(problems) &&
     problems.every((problem) => typeof problem === "string") &&
     Array.isArray(certificates) &&

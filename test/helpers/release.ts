@@ -13,6 +13,8 @@ export const FIRST_RELEASE = "c2d043e";
 
 /** The release that users upgrade from. */
 export const NEWEST_RELEASE = "05ebb5c5";
+/** Its number. This build must have a later one. */
+export const NEWEST_RELEASE_VERSION = "0.8.0";
 
 /** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
 export const RELEASES: readonly string[] = [

@@ -51,6 +51,8 @@ export interface V1Deps extends MemberStoreOptions {
   /** Called if a background job is denied permission. */
   readonly onJobRefused?: ((refusal: JobRefusal) => void) | undefined;
   readonly version: string;
+  /** The commit that this build is from, if it is known. */
+  readonly commit?: string | undefined;
   /** Computes the next time of a schedule. */
   readonly nextTick: NextTick;
   /** Runs health checks of services. Without it, services cannot have health checks. */

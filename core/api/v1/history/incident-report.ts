@@ -66,6 +66,7 @@ export const memberOut = z.object({
   problem: z.string().optional().describe("Why it is unreachable, or the problem that it reports."),
   since: z.int().optional().describe("When it was connected or lost, in milliseconds since 1970."),
   version: z.string().optional().describe("This and the following fields are missing if it does not respond."),
+  commit: z.string().optional().describe("The commit of its build, if it is known."),
   lag: figure("Number of log entries that it has yet to apply."),
   diskBytes: figure("Disk space of its log and snapshots, including preallocated space."),
   freeBytes: figure("Free space on that disk."),
@@ -370,10 +371,11 @@ function problemsOf({ problems = [], freeBytes = null }: Partial<SeenFacts> = {}
 }
 
 function reportedFields(facts: SeenFacts, newest: number) {
-  const { version, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt, certificates = [] } = facts;
+  const { version, commit, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt, certificates = [] } = facts;
   const tls = certificates.length === 0 ? {} : { certificates: [...certificates] };
   const free = freeBytes === null ? {} : { freeBytes };
-  return { version, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt, ...tls };
+  const build = commit === undefined ? { version } : { version, commit };
+  return { ...build, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt, ...tls };
 }
 
 const nameOf = (members: readonly SeenMember[], id: string): string => members.find((one) => one.id === id)?.name ?? hexId(id);

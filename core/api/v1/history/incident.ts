@@ -166,6 +166,7 @@ const incident = operation("GET", "/v1/incident", () => ({
         seenBy: z.string().describe("ID of this member."),
         time: z.int().describe("Time of the report, in milliseconds since 1970."),
         version: z.string(),
+        commit: z.string().optional().describe("The commit of this member's build, if it is known."),
       }),
     },
   },
@@ -215,6 +216,7 @@ const incident = operation("GET", "/v1/incident", () => ({
       seenBy: member.memberId,
       time: Math.floor(services.wallMs()),
       version: services.version,
+      commit: services.commit,
     });
   },
 }));
