@@ -1,4 +1,5 @@
 /** A service is down only while callers keep asking for it, however its instances went. */
+import fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { Incident } from "../../../../client/diagnosis/incident.ts";
 import type { FullClient } from "../../../../client/all.ts";
@@ -188,4 +189,44 @@ test("outages come before warnings, the latest first, and the verdict names them
   expect([down!.count, downCount, summary]).toEqual([64, 4, "The services d, c, b, and 1 more are down."]);
   const { outages } = (await store.run((await send("GET", "expired-services")).json())) as { outages: { service: string }[] };
   expect(outages.map(({ service }) => service)).toEqual(["d", "c", "b", "a"]);
+});
+
+/** What happens to a service in an ordinary week. Each ends with no instance, and with callers that have stopped. */
+const ORDINARY: Readonly<Record<string, (name: string, seconds: number) => Promise<unknown>>> = {
+  restart: async (name, seconds) => {
+    await register(`${name}/a`);
+    await send("DELETE", `services/${name}/a`);
+    await keepAsking(seconds, 1_000, () => pick(name));
+    await register(`${name}/a`);
+    await keepAsking(3, 10_000, () => pick(name));
+    await send("DELETE", `services/${name}/a`);
+  },
+  preview: (name, seconds) => register(`${name}/a`, "30s").then(() => keepAsking(30 + seconds, 1_000, () => pick(name))),
+  "spot instance": async (name, seconds) => {
+    await Promise.all([register(`${name}/a`), register(`${name}/spot`, `${seconds + 2}s`)]);
+    await keepAsking(6, 10_000, () => pick(name));
+    await send("DELETE", `services/${name}/a`);
+  },
+};
+
+test("no random sequence of ordinary events is an outage, and the outage that follows is the only one", async () => {
+  const event = fc.tuple(fc.constantFrom(...Object.keys(ORDINARY)), fc.integer({ min: 0, max: 18 }), fc.nat(10 * MINUTE_MS));
+  let count = 0;
+  const week = fc.asyncProperty(
+    fc.array(event, { maxLength: 4 }),
+    fc.integer({ min: 1_000, max: 4 * MINUTE_MS }),
+    async (events, pauseMs) => {
+      for (const [kind, seconds, quietMs] of events) {
+        await ORDINARY[kind]!(`service-${count++}`, seconds);
+        expect((await report()).state).toBe("ok");
+        await store.advance(quietMs);
+        expect((await report()).state).toBe("ok");
+      }
+      await removeOrders();
+      await keepAsking(Math.ceil(21_000 / pauseMs), pauseMs);
+      expect((await report()).summary).toBe("The service orders is down.");
+      await register("orders/a");
+    },
+  );
+  await fc.assert(week, { numRuns: 20 });
 });
