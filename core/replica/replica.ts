@@ -100,43 +100,74 @@ export class Replica implements Member {
   readonly #freeing: BackgroundTask;
   #tickedAt: number | null = null;
 
+  /** Each part may use those before it at once, and the later ones only in callbacks. */
   constructor(options: ReplicaOptions) {
+    const store = new StateMachine(options);
     this.#options = options;
     this.#consensus = options.consensus;
-    this.#store = new StateMachine(options);
-    const store = this.#store;
+    this.#store = store;
     this.#appliedIndex = store.appliedIndex;
-    const { clock } = options;
-    const throwIfStopped = (): void => {
-      if (this.#isStopped) throw errStopped();
-    };
-    const background = this.#background.bind(this);
-    const inSlices = (slice: () => boolean, isOver: () => boolean): BackgroundTask =>
-      new BackgroundTask({ slice, isOver, pause: options.pause, onFailed: (error) => this.#fail(error) });
-    this.#notifying = inSlices(
-      batchSteps(() => store.flushSlice(), FLUSH_SLICES, clock),
-      () => this.#failure !== null,
-    );
-    this.#freeing = inSlices(
-      () => store.compactStep(COMPACTION_SLICE),
-      () => this.#stopping,
-    );
-    const untilApplied = (index: Index): Promise<void> => this.#proposals.untilApplied(index);
-    this.#access = new AccessChecks({ status: () => this.#consensus.status(), untilApplied });
-    this.#leadership = new Leadership({
+    const notifySlice = batchSteps(() => store.flushSlice(), FLUSH_SLICES, options.clock);
+    const freeSlice = (): boolean => store.compactStep(COMPACTION_SLICE);
+    this.#notifying = this.#createTask(notifySlice, () => this.#failure !== null);
+    this.#freeing = this.#createTask(freeSlice, () => this.#stopping);
+    this.#access = new AccessChecks({ status: () => this.#consensus.status(), untilApplied: this.#untilApplied });
+    this.#leadership = this.#createLeadership(options);
+    this.#time = this.#createClockSync(options);
+    this.#authLimit = new AuthLimit(store, options.authBytesMax);
+    this.#proposals = this.#createProposals(options);
+    this.#leaderRequests = new LeaderRequests({
+      leadership: this.#leadership,
+      handlerOf: (keyspace) => this.#handlerOf(keyspace),
+      appliedIndex: () => this.#appliedIndex,
+      untilApplied: this.#untilApplied,
+    });
+    this.#snapshots = this.#createSnapshotTaker(options);
+    this.#membership = this.#createMembership(options);
+    this.#versionMonitor = this.#createVersionMonitor(options);
+    this.#leaseLimit = new LeaseLimit({
+      owner: "the cluster",
+      max: () => options.leasesMax ?? LEASES_MAX,
+      stores: () => [...this.#keyspaces.values()].map((keyspace) => keyspace.store),
+      appliedIndex: () => this.#appliedIndex,
+      leaderTerm: this.#leaderTerm,
+    });
+    const host = this.#createKeyspaceHost(options);
+    this.defaultKeyspace = new Keyspace(host, { ...options, store });
+    this.#keyspaces.set(null, this.defaultKeyspace);
+    this.#followNamespaces(host, options);
+  }
+
+  // ---- construction
+
+  readonly #untilApplied = (index: Index): Promise<void> => this.#proposals.untilApplied(index);
+  readonly #callLeader: Leadership["call"] = (...call) => this.#leadership.call(...call);
+  readonly #leaderTerm = (): Term | null => (this.#leadership.leading ? this.#leadership.term : null);
+  readonly #throwIfStopped = (): void => {
+    if (this.#isStopped) throw errStopped();
+  };
+
+  #createTask(slice: () => boolean, isOver: () => boolean): BackgroundTask {
+    return new BackgroundTask({ slice, isOver, pause: this.#options.pause, onFailed: (error) => this.#fail(error) });
+  }
+
+  #createLeadership(options: ReplicaOptions): Leadership {
+    return new Leadership({
       access: this.#access,
       consensus: this.#consensus,
-      clock,
-      throwIfStopped,
+      clock: options.clock,
+      throwIfStopped: this.#throwIfStopped,
       leaderlessBytesMax: options.leaderlessBytesMax ?? Infinity,
       onNewLeader: () => void this.stats.leaderChanges++,
       // A stopping leader transfers leadership, which need not be logged.
       onNotice: (...entry) => void (this.#stopping || this.#proposals.isHeld || options.onNotice(...entry)),
     });
-    const callLeader = this.#leadership.call.bind(this.#leadership);
-    const leaderTerm = (): Term | null => (this.#leadership.leading ? this.#leadership.term : null);
-    this.#time = new ClockSync({
-      clock,
+  }
+
+  #createClockSync(options: ReplicaOptions): ClockSync {
+    const store = this.#store;
+    return new ClockSync({
+      clock: options.clock,
       isClockRight: options.deadlines?.areStored ?? false,
       store: {
         get clockMs() {
@@ -144,19 +175,21 @@ export class Replica implements Member {
         },
         sessions: () => this.#sessions(),
       },
-      leaderTerm,
+      leaderTerm: this.#leaderTerm,
       isCaughtUp: () => this.#appliedIndex >= this.#inheritedIndex,
       propose: (command, session) => this.#proposals.propose({ ...command, session }),
-      callLeader,
-      background,
+      callLeader: this.#callLeader,
+      background: this.#background,
       onNotice: options.onNotice,
     });
-    this.#authLimit = new AuthLimit(store, options.authBytesMax);
-    this.#proposals = new Proposals({
+  }
+
+  #createProposals(options: ReplicaOptions): Proposals {
+    return new Proposals({
       consensus: this.#consensus,
       keyspaceOf: (command) => (command.kind === "namespace" ? this.namespace(command.name) : this.defaultKeyspace),
       leadership: this.#leadership,
-      clock,
+      clock: options.clock,
       access: this.#access,
       time: this.#time,
       stats: this.stats,
@@ -165,79 +198,80 @@ export class Replica implements Member {
       admitAuth: (command) => this.#authLimit.admit(command),
       meter: options.meters?.heavy_writes,
       pause: options.pause,
-      throwIfStopped,
+      throwIfStopped: this.#throwIfStopped,
     });
-    this.#leaderRequests = new LeaderRequests({
-      leadership: this.#leadership,
-      handlerOf: (keyspace) => this.#handlerOf(keyspace),
-      appliedIndex: () => this.#appliedIndex,
-      untilApplied,
-    });
-    this.#snapshots = new SnapshotTaker({
+  }
+
+  #createSnapshotTaker(options: ReplicaOptions): SnapshotTaker {
+    return new SnapshotTaker({
       consensus: this.#consensus,
       store: this.#store,
-      clock,
+      clock: options.clock,
       pause: options.pause,
       entriesMax: options.snapshotEntries,
       bytesMax: options.snapshotLogBytes ?? SNAPSHOT_LOG_BYTES,
       position: () => ({ clusterId: this.clusterId, index: this.#appliedIndex, term: this.#appliedTerm }),
-      throwIfStopped,
+      throwIfStopped: this.#throwIfStopped,
       onTaken: (taken) => options.onNotice("info", "snapshot taken", taken),
     });
-    this.#membership = new Membership({
+  }
+
+  #createMembership(options: ReplicaOptions): Membership {
+    return new Membership({
       consensus: this.#consensus,
       randomBytes: options.randomBytes,
-      monotonicMs: () => clock.monotonicMs(),
+      monotonicMs: () => options.clock.monotonicMs(),
       storeMs: () => this.#time.now().dueMs,
       strictReconfigCheck: options.strictReconfigCheck,
       maxLearners: options.maxLearners,
       attributes: options.attributes,
-      callLeader,
+      callLeader: this.#callLeader,
       readBarrier: () => this.readBarrier(),
       untilTick: () => this.#leadership.untilTick(),
       onNotice: options.onNotice,
     });
-    this.#versionMonitor = new VersionMonitor({
+  }
+
+  #createVersionMonitor(options: ReplicaOptions): VersionMonitor {
+    return new VersionMonitor({
       consensus: this.#consensus,
       store: this.#store,
       storeMs: () => this.#time.now().dueMs,
       newest: GENERAL_STATE_VERSION,
       atOnce: options.namespaces === undefined ? FIRST_STATE_VERSION : NAMESPACE_STATE_VERSION,
       holdMs: options.upgradeHoldMs ?? Infinity,
-      raise: (rules) => background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
+      raise: (rules) => this.#background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
       onNotice: options.onNotice,
     });
-    this.#leaseLimit = new LeaseLimit({
-      owner: "the cluster",
-      max: () => options.leasesMax ?? LEASES_MAX,
-      stores: () => [...this.#keyspaces.values()].map((keyspace) => keyspace.store),
-      appliedIndex: () => this.#appliedIndex,
-      leaderTerm,
-    });
-    const host: KeyspaceHost = {
+  }
+
+  #createKeyspaceHost(options: ReplicaOptions): KeyspaceHost {
+    return {
       ...options,
       cluster: this,
       leaderRequests: this.#leaderRequests,
       foundedAt: () => this.#membership.foundedAt,
       leaseLimit: this.#leaseLimit,
-      leaderTerm,
-      callLeader,
-      background,
+      leaderTerm: this.#leaderTerm,
+      callLeader: this.#callLeader,
+      background: this.#background,
       appliedIndex: () => this.#appliedIndex,
       hasReplayed: () => this.#appliedIndex >= this.#lastAtStart,
       freeCompacted: () => this.#freeCompacted(),
       export: (one, write) => this.#snapshots.chunks(write, one),
       untilUpgraded: () => this.#untilVersion(NAMESPACE_STATE_VERSION, FORWARD_MS_MAX, errNotUpgraded),
       creating: (name, send) => this.#create(name, send),
-      isClosed: (name) => store.isClosed(name),
+      isClosed: (name) => this.#store.isClosed(name),
     };
-    this.defaultKeyspace = new Keyspace(host, { ...options, store });
-    this.#keyspaces.set(null, this.defaultKeyspace);
-    store.onNamespace((name, store) => {
+  }
+
+  /** Keeps a keyspace for each namespace that the state machine has loaded. */
+  #followNamespaces(host: KeyspaceHost, options: ReplicaOptions): void {
+    this.#store.onNamespace((name, store) => {
       store.quotaBytes = options.namespaces?.quotaBytes ?? options.quotaBytes;
       this.#keyspaces.set(name, new Keyspace(host, { name, store }));
     });
-    store.onNamespaceDropped((name) => {
+    this.#store.onNamespaceDropped((name) => {
       const keyspace = this.#keyspaces.get(name)!;
       keyspace.dropped();
       this.#leasesRefusedInDropped += keyspace.stats.leasesRefused;
@@ -245,6 +279,8 @@ export class Replica implements Member {
       this.#onDropped?.(name);
     });
   }
+
+  // ---- namespaces
 
   /** Waits for a state-machine version. @throws QuorateError the refusal, stopped */
   async #untilVersion(version: number, timeoutMs: number, refusal: () => QuorateError): Promise<void> {
@@ -601,13 +637,13 @@ export class Replica implements Member {
   }
 
   /** Runs a task in the background and logs its errors. A broken invariant stops the member. Device failures do so separately. */
-  #background(what: string, job: () => Promise<unknown>, details?: Record<string, unknown>): void {
+  readonly #background = (what: string, job: () => Promise<unknown>, details?: Record<string, unknown>): void => {
     job().catch((error: unknown) => {
       if (this.#isStopped) return;
       if (error instanceof InvariantError) this.#fail(error);
       else this.#options.onNotice("warn", `${what} failed`, { ...details, error: String(error) });
     });
-  }
+  };
 
   // ---- status
 
