@@ -28,9 +28,10 @@ import {
 import type { ConfigChange } from "../raft/config-change.ts";
 import type { Status } from "../raft/status.ts";
 import type { NodeId } from "../raft/types.ts";
-import { ALWAYS, type Consensus, type ConsensusMember, formatMemberMeta } from "./consensus-port.ts";
+import { type Consensus, type ConsensusMember, type MemberMeta, formatMemberMeta } from "./consensus-port.ts";
 import { CATCH_UP_MS_MAX, FORWARD_MS_MAX } from "./limits.ts";
 import type { ClusterChange, MembershipChange, PeerInfo } from "./member.ts";
+import { type Published, isPublished, isSuperseded, supportsRulesSince } from "./published-attributes.ts";
 
 /** What a member publishes about itself. */
 export interface MemberAttributes {
@@ -63,25 +64,6 @@ export interface MembershipOptions {
 
 /** A request to the leader. `publish` stores a member's own attributes. */
 export type MembershipRequest = MembershipChange | ({ readonly op: "publish"; readonly id: NodeId } & Published);
-
-/** What a member publishes about itself when it starts. */
-interface Published {
-  readonly name: string;
-  readonly clientUrls: readonly string[];
-  readonly peerUrls: readonly string[];
-  readonly boot: number;
-  readonly diskId: string;
-  readonly start?: number;
-  readonly rules?: number;
-  readonly revokesDerived?: boolean;
-}
-
-/** Which of the attributes added after the first release the leader stores. */
-interface StoredAttributes {
-  readonly start: boolean;
-  readonly rules: boolean;
-  readonly revokesDerived: boolean;
-}
 
 /** Transient refusals, after which the change is retried. */
 const TEMPORARY = new Set(["config-pending", "term-not-committed", "transferring"]);
@@ -260,21 +242,20 @@ export class Membership {
         if (!member.learner) throw errMemberNotLearner();
         if (status.progress[member.id]?.caughtUp !== true) throw errLearnerNotReady();
         return { add: [{ id: member.id, meta: formatMemberMeta(member.meta), as: "voter" }] };
-      case "publish": {
-        const { name, clientUrls, boot, diskId, start, rules, revokesDerived } = request;
-        const { meta } = member;
-        if (meta.boot !== undefined && meta.boot > boot) return null; // a delayed request from before a restart
-        // Copies of a disk can be running at the same time. The first one to publish a boot number keeps it.
-        if (meta.boot === boot && meta.start !== undefined && meta.start !== start) return null;
-        const peerUrls = meta.peerUrls.length > 0 ? meta.peerUrls : request.peerUrls;
-        const since = meta.rules === rules ? meta.rulesSince : undefined;
-        const now = meta.boot === undefined ? ALWAYS : this.#options.storeMs(); // at its first start, there is no earlier release to return to
-        const rulesSince = rules === undefined ? undefined : (since ?? now);
-        const isNew = this.#options.consensus.members().every((one) => one.meta.boot === undefined && one.meta.predatesBudget !== true);
-        const foundedAt = isNew ? this.#options.storeMs() : this.foundedAt;
-        return changeOf(member, { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, revokesDerived, peerUrls }, status);
-      }
+      case "publish":
+        return isSuperseded(request, member.meta) ? null : changeOf(member, this.#metaToStore(request, member.meta), status);
     }
+  }
+
+  /** What a member has published, with the times that the leader adds. */
+  #metaToStore(published: Published, stored: MemberMeta): MemberMeta {
+    const { consensus, storeMs } = this.#options;
+    const { name, clientUrls, boot, diskId, start, rules, revokesDerived } = published;
+    const rulesSince = supportsRulesSince(published, stored, storeMs);
+    const isNewCluster = consensus.members().every(({ meta }) => meta.boot === undefined && meta.predatesBudget !== true);
+    const foundedAt = isNewCluster ? storeMs() : this.foundedAt;
+    const peerUrls = stored.peerUrls.length > 0 ? stored.peerUrls : published.peerUrls;
+    return { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, revokesDerived, peerUrls };
   }
 
   #addition(request: MembershipRequest & { op: "add" }, status: Status, id: NodeId): ConfigChange {
@@ -348,7 +329,8 @@ export class Membership {
     const { boot, startId: start } = consensus;
     const { diskId, memberId: id } = consensus.identity;
     const published: Published = { ...own, boot, diskId, start, revokesDerived: true };
-    if (isPublished(member.meta, published, this.#storedByLeader())) return;
+    const { leader, leading } = consensus.status();
+    if (isPublished(published, member.meta, leading ? "self" : this.#member(leader!)?.meta)) return;
     this.#publishing = true;
     this.#sendToLeader({ op: "publish", id, ...published })
       .catch((error: unknown) =>
@@ -358,17 +340,6 @@ export class Membership {
         this.#publishing = false;
         this.#publishBackoff = PUBLISH_RETRY_TICKS;
       });
-  }
-
-  /** An earlier release drops unknown attributes. It is recognised by not publishing them about itself. */
-  #storedByLeader(): StoredAttributes {
-    const { leader, leading } = this.#options.consensus.status();
-    const meta = this.#member(leader!)?.meta;
-    return {
-      start: leading || meta?.start !== undefined,
-      rules: leading || meta?.rulesSince !== undefined,
-      revokesDerived: leading || meta?.revokesDerived === true,
-    };
   }
 
   #member(id: NodeId): ConsensusMember | undefined {
@@ -384,19 +355,11 @@ export class Membership {
 }
 
 /** Changes the attributes of a member without changing its role; null if they are the same. */
-function changeOf(member: ConsensusMember, changed: Partial<ConsensusMember["meta"]>, { config }: Status): ConfigChange | null {
+function changeOf(member: ConsensusMember, changed: Partial<MemberMeta>, { config }: Status): ConfigChange | null {
   const meta = formatMemberMeta({ ...member.meta, ...changed });
   if (meta === config.meta[member.id]) return null;
   const promote = config.autoPromote?.includes(member.id) === true ? "auto" : "manual";
   return { add: [member.learner ? { id: member.id, meta, as: "learner", promote } : { id: member.id, meta, as: "voter" }] };
-}
-
-function isPublished(meta: ConsensusMember["meta"], own: Published, stored: StoredAttributes): boolean {
-  const isSameStart = meta.boot === own.boot && meta.diskId === own.diskId && (!stored.start || meta.start === own.start);
-  const isSameName = meta.name === own.name && meta.clientUrls.join() === own.clientUrls.join() && meta.peerUrls.length > 0;
-  const hasVersion = own.rules === undefined || (meta.rules === own.rules && meta.rulesSince !== undefined);
-  const hasCapability = !stored.revokesDerived || meta.revokesDerived === true;
-  return isSameStart && isSameName && hasCapability && (!stored.rules || hasVersion);
 }
 
 /** Whether a learner answers the leader, but does not have its log yet. */

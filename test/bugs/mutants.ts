@@ -310,7 +310,7 @@ export const BUGS: readonly Mutant[] = [
   {
     id: "member-older-start-publishes",
     what: "a delayed request from an earlier boot overwrites the current member metadata",
-    edits: [{ file: "core/replica/membership.ts", find: "if (meta.boot !== undefined && meta.boot > boot) return null;", replace: "" }],
+    edits: [{ file: "core/replica/published-attributes.ts", find: "isFromBeforeRestart || isFromCopy", replace: "isFromCopy" }],
   },
   {
     id: "member-read-joins-running-round",
