@@ -2,9 +2,16 @@
  * Authenticates requests by token, certificate, or name and password. While authentication is off, requests are not checked and cost
  * nothing extra.
  *
- * One member issues a simple token in exchange for a password and publishes it through the log. Each member forgets it when it has not been
- * used there for a while, and when the user's password changes. A restarted member knows no tokens, so its clients authenticate again, as
- * in etcd. If signing keys are configured, signed tokens are used instead: see signed-tokens.ts.
+ * Each API has one way to get a `Member` that is restricted to its caller:
+ *
+ *     v1                  resolveCaller, or resolveForwarded if another member has authenticated the caller
+ *     v2                  basicMemberFor
+ *     v3, one request     prepare, then memberFor
+ *     v3, a stream        prepare, then streamMemberFor
+ *
+ * Only v3 takes two steps, so that a request with nothing to wait for needs no promise. `callerOf` and `checkRead` are second steps too.
+ *
+ * A login returns a simple token (simple-tokens.ts), or a signed one if signing keys are configured (signed-tokens.ts).
  */
 import { decodeBase64 } from "../../bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
@@ -26,6 +33,7 @@ import type { PlatformIdentities, PlatformIdentity } from "./platform-identities
 import { RevocationMonitor } from "./revocation-monitor.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
+import { SimpleTokens, isSimpleToken } from "./simple-tokens.ts";
 import { readOwnerName } from "./token-owners.ts";
 import type { Requester } from "../requester.ts";
 import { type ForwardedCaller, ForwardedCallers } from "./forwarded-caller.ts";
@@ -61,12 +69,8 @@ export interface AuthenticatorOptions {
 
 const ANONYMOUS: Caller = { user: "" };
 const REFUSED: Caller = { user: null };
-const TOKEN_IDLE_MS = 300_000;
-const TOKENS_MAX = 100_000;
 /** Anybody can attempt a login, so the name must not make its audit record large. */
 const AUDITED_NAME_CHARS_MAX = 256;
-/** Random text and an index, as created by `authenticate`. */
-const SIMPLE_TOKEN = /^[0-9A-Za-z]+\.[0-9]+$/;
 /** Cache budget for clients that send a password with every request. */
 const BASIC_BUDGET = new CacheBudget(2 * 1024 * 1024);
 
@@ -81,11 +85,9 @@ export class Authenticator {
   readonly #identities: SignedTokenReader<PlatformIdentity> | null;
   readonly #scoped: ScopedTokenReader;
   readonly #forwarded: ForwardedCallers;
-  readonly #idleMs: number;
+  readonly #simple: SimpleTokens;
   /** Shared by all anonymous requests, which are the majority while authentication is off. */
   readonly #anonymous: Member;
-  /** Least recently used first. */
-  readonly #tokens = new Map<string, { readonly token: string; readonly user: string; usedAt: number }>();
   readonly #basic = new TextCache<{ readonly user: string; readonly hash: string }>(BASIC_BUDGET);
   /** See `acceptPassword`. */
   readonly #byPassword = new WeakMap<Credentials, Caller>();
@@ -109,20 +111,23 @@ export class Authenticator {
       caughtUp: () => this.#caughtUp(),
     });
     this.#forwarded = new ForwardedCallers(options.member, options.wallMs, options.audit !== undefined);
-    this.#idleMs = options.tokenIdleMs ?? TOKEN_IDLE_MS;
+    this.#simple = new SimpleTokens(options);
     this.#anonymous = new AuthorisedMember(options.member, ANONYMOUS);
     options.member.store.auth.listen({
-      token: (token, user) => this.#addToken(token, user),
+      token: (token, user) => this.#simple.add(token, user),
       revoked: (user) => {
-        this.#revokeTokens(user);
+        this.#simple.revoke(user);
+        this.#basic.clear();
         if (user === null) revocations.checkAll(); // a snapshot may have replaced the key
       },
       keyReplaced: () => revocations.checkAll(),
     });
   }
 
+  // ---- v3
+
   /**
-   * Call this before anything else for a v3 request.
+   * The first step: verifies a token, or waits until this member knows it.
    * @returns undefined if there is nothing to wait for
    * @throws QuorateError issuerAway; noLeader while the store is locked, so that clients try again
    */
@@ -137,12 +142,18 @@ export class Authenticator {
     return token === undefined ? undefined : this.#signed.prepare(request, token);
   }
 
-  get #isLocked(): boolean {
-    return this.#options.isLocked?.() === true;
+  /**
+   * Clients rotate between members, so a simple token just issued by another member may not have arrived here yet. For an unknown token,
+   * this member first catches up with the commit index. (etcd waits for the index in the token.)
+   */
+  #awaitToken(request: Credentials): Promise<void> | undefined {
+    const token = request.header("authorization");
+    if (token === undefined || this.#simple.has(token) || !isSimpleToken(token)) return undefined;
+    return this.#caughtUp();
   }
 
   /**
-   * Call this instead of `prepare` for a v3 request that may use basic authentication. Unlike a login, it needs no leader.
+   * Replaces `prepare` for a request with basic authentication. Unlike a login, it needs no leader.
    * @throws QuorateError authFailed, tooManyRequests, waitCanceled; noLeader while the store is locked
    */
   async acceptPassword(request: Credentials): Promise<void> {
@@ -151,33 +162,6 @@ export class Authenticator {
     const caller = auth.enabled ? await this.basicCaller(request) : ANONYMOUS;
     if (auth.enabled && caller.user === "") throw errAuthFailed();
     this.#byPassword.set(request, caller);
-  }
-
-  /** The platform identity token in the `authorization` header, with or without `Bearer`. */
-  #identityIn(request: Credentials): string | undefined {
-    const { identities } = this.#options;
-    const token = identities === undefined ? undefined : bareTokenIn(request);
-    return token !== undefined && identities!.isFromPlatform(token) ? token : undefined;
-  }
-
-  /** Whether a request has a token that every API accepts, even where etcd only supports basic authentication. */
-  #hasUniversalToken(request: Credentials): boolean {
-    return scopedTokenIn(request) !== undefined || this.#identityIn(request) !== undefined;
-  }
-
-  /**
-   * Clients rotate between members, so a simple token just issued by another member may not have arrived here yet. For an unknown token,
-   * this member first catches up with the commit index. (etcd waits for the index in the token.)
-   */
-  #awaitToken(request: Credentials): Promise<void> | undefined {
-    const token = request.header("authorization");
-    if (token === undefined || this.#tokens.has(token) || !SIMPLE_TOKEN.test(token)) return undefined;
-    return this.#caughtUp();
-  }
-
-  /** If this fails, the caller continues with the local state: an unknown token, for example, is refused. */
-  #caughtUp(): Promise<void> | undefined {
-    return this.#options.member.readBarrier()?.catch(() => {});
   }
 
   /**
@@ -195,10 +179,73 @@ export class Authenticator {
   }
 
   /**
-   * Like `memberFor`, but also accepts basic authentication. For requests that may still be waiting, streaming or opening watches when
-   * authentication gets enabled: their permissions are checked from then on. A password is ignored while authentication is off.
+   * Like `memberFor`, for a stream of requests. Its client is authenticated once, because a stream can last longer than a token, and again
+   * when authentication has been turned on or off.
+   */
+  streamMemberFor(request: Credentials): () => Member {
+    const { auth } = this.#options.member.store;
+    let [member, enabled] = [this.memberFor(request), auth.enabled];
+    return () => {
+      if (auth.enabled !== enabled) [member, enabled] = [this.memberFor(request), auth.enabled];
+      return member;
+    };
+  }
+
+  /**
+   * Whether a JSON gateway request has a client certificate that identifies a user in other APIs. The gateway only supports tokens. etcd's
+   * gateway is itself a gRPC client, so etcd refuses such requests rather than run them as a different user. So does this server.
+   */
+  hasUserCertificate(request: Credentials): boolean {
+    const { member, hostNamesUsers = false } = this.#options;
+    return !hostNamesUsers && member.store.auth.enabled && request.certificateName !== undefined && request.certificateName !== "";
+  }
+
+  /**
+   * The user of a request: by the token in the header `authorization`, as in etcd's gateway, or without one by the client's certificate.
+   */
+  callerOf(request: Credentials): Caller {
+    if (this.#isLocked) return REFUSED;
+    const token = request.header("authorization");
+    if (token === undefined || this.#isForHostApp(request, token)) return { user: request.certificateName ?? "" };
+    const byPassword = this.#byPassword.get(request);
+    if (byPassword !== undefined) return byPassword;
+    if (scopedTokenIn(request) !== undefined) return this.#scoped.callerOf(request);
+    const identity = this.#identities?.of(request) ?? undefined;
+    if (identity !== undefined) return { user: identity.user, identity, ...(identity.scope && { scope: identity.scope }) };
+    if (this.#signed !== null) return this.#signed.of(request) ?? { user: null };
+    return this.#simple.callerOf(token);
+  }
+
+  /**
+   * While authentication is off, a bearer token that cannot be one of this store's is meant for middleware or a proxy, and is ignored.
+   * etcd's clients send their tokens without `Bearer`, so they still learn that a token is stale.
+   */
+  #isForHostApp(request: Credentials, header: string): boolean {
+    if (this.#options.member.store.auth.enabled || !(request.isBearer ?? /^bearer /i.test(header))) return false;
+    const token = bareTokenIn(request)!;
+    const isLoginToken = this.#signed === null ? isSimpleToken(token) : token.split(".").length === 3;
+    return !isLoginToken && !this.#hasUniversalToken(request);
+  }
+
+  /** @throws QuorateError userEmpty, invalidAuthToken, permissionDenied */
+  checkRead(request: Credentials, range: KeyRange): void {
+    const { auth } = this.#options.member.store;
+    if (auth.enabled || this.#isLocked || request.header("authorization") !== undefined) checkRead(auth, this.callerOf(request), range);
+  }
+
+  // ---- v1
+
+  /**
+   * Accepts tokens, certificates and passwords. A password is ignored while authentication is off. A request may still be waiting,
+   * streaming or opening watches when authentication gets enabled, so its member checks permissions from then on.
+   * @throws QuorateError as `prepare` and `basicCaller`
    */
   async resolveCaller(request: Credentials): Promise<ResolvedCaller> {
+    await this.prepare(request);
+    return this.resolvePrepared(request);
+  }
+
+  protected async resolvePrepared(request: Credentials): Promise<ResolvedCaller> {
     const { member } = this.#options;
     let caller = ANONYMOUS;
     if (!hasPassword(request) || this.#isLocked) caller = this.callerOf(request);
@@ -222,90 +269,14 @@ export class Authenticator {
     return caller && this.#withMember(caller, request);
   }
 
-  /**
-   * Like `memberFor`, for a stream of requests. Its client is authenticated once, because a stream can last longer than a token, and again
-   * when authentication has been turned on or off.
-   */
-  streamMemberFor(request: Credentials): () => Member {
-    const { auth } = this.#options.member.store;
-    let [member, enabled] = [this.memberFor(request), auth.enabled];
-    return () => {
-      if (auth.enabled !== enabled) [member, enabled] = [this.memberFor(request), auth.enabled];
-      return member;
-    };
-  }
+  // ---- v2, and passwords in other APIs
 
-  /** Wraps a member so that changes are attributed to the caller, in the store and in the audit log. */
-  protected signedBy(caller: Caller, request: Credentials, member: Member): Member {
-    const { audit } = this.#options;
-    const { tokenId, identity } = caller;
-    const needsOwner = tokenId !== undefined && (audit !== undefined || caller.user === ROOT);
-    const tokenOwner = needsOwner ? readOwnerName(this.#options.member.store, tokenId) : undefined;
-    // Every administrator can act as root, so that name would identify nobody.
-    const user = caller.user === ROOT ? (tokenOwner ?? ROOT) : caller.user;
-    const authored = new AuthoredMember(member, request, user === caller.user ? caller : { ...caller, user });
-    if (audit === undefined) return authored;
-    const token = tokenId === undefined ? {} : { scoped: true as const, tokenId, ...(tokenOwner !== undefined && { tokenOwner }) };
-    const means = identity === undefined ? token : { identity: identity.subject };
-    const client = { ...request.source, user, ...means };
-    return new AuditedMember(authored, audit, client, this.#options.member.store);
-  }
-
-  /**
-   * Whether a JSON gateway request has a client certificate that identifies a user in other APIs. The gateway only supports tokens. etcd's
-   * gateway is itself a gRPC client, so etcd refuses such requests rather than run them as a different user. So does this server.
-   */
-  hasUserCertificate(request: Credentials): boolean {
-    const { member, hostNamesUsers = false } = this.#options;
-    return !hostNamesUsers && member.store.auth.enabled && request.certificateName !== undefined && request.certificateName !== "";
-  }
-
-  /** Like `memberFor`, but with name and password, or with a certificate. */
+  /** The member restricted to the user of `basicCaller`, or the member itself while authentication is off. */
   basicMemberFor(request: Credentials): Member | Promise<Member> {
     const { member } = this.#options;
     if (this.#isLocked) return Promise.reject(errNoLeader());
     if (!member.store.auth.enabled && !this.#hasUniversalToken(request)) return this.signedBy(ANONYMOUS, request, member);
     return this.basicCaller(request).then((caller) => this.signedBy(caller, request, new AuthorisedMember(member, caller)));
-  }
-
-  /**
-   * The user of a request: by the token in the header `authorization`, as in etcd's gateway, or without one by the client's certificate.
-   */
-  callerOf(request: Credentials): Caller {
-    if (this.#isLocked) return REFUSED;
-    const token = request.header("authorization");
-    if (token === undefined || this.#isForHostApp(request, token)) return { user: request.certificateName ?? "" };
-    const byPassword = this.#byPassword.get(request);
-    if (byPassword !== undefined) return byPassword;
-    if (scopedTokenIn(request) !== undefined) return this.#scoped.callerOf(request);
-    const identity = this.#identities?.of(request) ?? undefined;
-    if (identity !== undefined) return { user: identity.user, identity, ...(identity.scope && { scope: identity.scope }) };
-    if (this.#signed !== null) return this.#signed.of(request) ?? { user: null };
-    const known = this.#tokens.get(token);
-    const now = this.#options.monotonicMs();
-    if (known === undefined) return { user: null };
-    this.#tokens.delete(token);
-    if (now - known.usedAt > this.#idleMs) return { user: null };
-    known.usedAt = now;
-    this.#tokens.set(known.token, known); // not the header substring, which would retain the whole request
-    return { user: known.user, isLoggedIn: () => this.#tokens.has(token) };
-  }
-
-  /**
-   * While authentication is off, a bearer token that cannot be one of this store's is meant for middleware or a proxy, and is ignored.
-   * etcd's clients send their tokens without `Bearer`, so they still learn that a token is stale.
-   */
-  #isForHostApp(request: Credentials, header: string): boolean {
-    if (this.#options.member.store.auth.enabled || !(request.isBearer ?? /^bearer /i.test(header))) return false;
-    const token = bareTokenIn(request)!;
-    const isLoginToken = this.#signed === null ? SIMPLE_TOKEN.test(token) : token.split(".").length === 3;
-    return !isLoginToken && !this.#hasUniversalToken(request);
-  }
-
-  /** @throws QuorateError userEmpty, invalidAuthToken, permissionDenied */
-  checkRead(request: Credentials, range: KeyRange): void {
-    const { auth } = this.#options.member.store;
-    if (auth.enabled || this.#isLocked || request.header("authorization") !== undefined) checkRead(auth, this.callerOf(request), range);
   }
 
   /**
@@ -347,6 +318,8 @@ export class Authenticator {
     // After a restart, hundreds of clients with the same password wait here together.
     return limitPasswordCheck(this.#checks, request, async () => known() ?? check());
   }
+
+  // ---- logins
 
   /**
    * Checks a password and issues a token. The token of the request itself does not matter: clients send the expired one that they want to
@@ -390,17 +363,42 @@ export class Authenticator {
     throw errAuthFailed();
   }
 
-  #addToken(token: string, user: string): void {
-    const now = this.#options.monotonicMs();
-    this.#tokens.set(token, { token, user, usedAt: now });
-    for (const [old, { usedAt }] of this.#tokens) {
-      if (this.#tokens.size <= TOKENS_MAX && now - usedAt <= this.#idleMs) break;
-      this.#tokens.delete(old);
-    }
+  // ---- shared by all APIs
+
+  get #isLocked(): boolean {
+    return this.#options.isLocked?.() === true;
   }
 
-  #revokeTokens(user: string | null): void {
-    for (const [token, known] of this.#tokens) if (user === null || known.user === user) this.#tokens.delete(token);
-    this.#basic.clear();
+  /** Wraps a member so that changes are attributed to the caller, in the store and in the audit log. */
+  protected signedBy(caller: Caller, request: Credentials, member: Member): Member {
+    const { audit } = this.#options;
+    const { tokenId, identity } = caller;
+    const needsOwner = tokenId !== undefined && (audit !== undefined || caller.user === ROOT);
+    const tokenOwner = needsOwner ? readOwnerName(this.#options.member.store, tokenId) : undefined;
+    // Every administrator can act as root, so that name would identify nobody.
+    const user = caller.user === ROOT ? (tokenOwner ?? ROOT) : caller.user;
+    const authored = new AuthoredMember(member, request, user === caller.user ? caller : { ...caller, user });
+    if (audit === undefined) return authored;
+    const token = tokenId === undefined ? {} : { scoped: true as const, tokenId, ...(tokenOwner !== undefined && { tokenOwner }) };
+    const means = identity === undefined ? token : { identity: identity.subject };
+    const client = { ...request.source, user, ...means };
+    return new AuditedMember(authored, audit, client, this.#options.member.store);
+  }
+
+  /** The platform identity token in the `authorization` header, with or without `Bearer`. */
+  #identityIn(request: Credentials): string | undefined {
+    const { identities } = this.#options;
+    const token = identities === undefined ? undefined : bareTokenIn(request);
+    return token !== undefined && identities!.isFromPlatform(token) ? token : undefined;
+  }
+
+  /** Whether a request has a token that every API accepts, even where etcd only supports basic authentication. */
+  #hasUniversalToken(request: Credentials): boolean {
+    return scopedTokenIn(request) !== undefined || this.#identityIn(request) !== undefined;
+  }
+
+  /** If this fails, the caller continues with the local state: an unknown token, for example, is refused. */
+  #caughtUp(): Promise<void> | undefined {
+    return this.#options.member.readBarrier()?.catch(() => {});
   }
 }

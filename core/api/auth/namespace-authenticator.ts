@@ -112,8 +112,8 @@ export class NamespaceAuthenticator extends Authenticator {
     return this.#main.authenticator.basicCaller(request).then((caller) => this.#memberAs(caller, request));
   }
 
-  override async resolveCaller(request: Credentials): Promise<ResolvedCaller> {
-    if (!this.#usesMain(request)) return super.resolveCaller(request);
+  protected override async resolvePrepared(request: Credentials): Promise<ResolvedCaller> {
+    if (!this.#usesMain(request)) return super.resolvePrepared(request);
     const { authenticator } = this.#main;
     const mainCaller = hasPassword(request) ? await authenticator.basicCaller(request) : authenticator.callerOf(request);
     const caller = this.#admit(mainCaller);

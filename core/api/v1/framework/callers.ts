@@ -30,10 +30,8 @@ export async function manages({ caller, services }: Pick<Call, "caller" | "servi
  * Authenticates a request. Its member checks permissions also if authentication is enabled while the request lasts.
  * @throws QuorateError invalidAuthToken, userEmpty
  */
-export async function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<ResolvedCaller> {
-  const credentials = new RequestCredentials(request);
-  await authenticator.prepare(credentials);
-  return authenticator.resolveCaller(credentials);
+export function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<ResolvedCaller> {
+  return authenticator.resolveCaller(new RequestCredentials(request));
 }
 
 /**
