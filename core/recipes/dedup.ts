@@ -12,7 +12,7 @@ import { sha256 } from "../bytes/digest.ts";
 import { errBadField, errKeyReused } from "../errors.ts";
 import type { Compare, LeaseId } from "../store/command.ts";
 import type { RecipeContext } from "./client-port.ts";
-import type { DedupParts } from "./dedup-parts.ts";
+import type { DedupLayout, DedupParts } from "./dedup-parts.ts";
 import { prefixOf } from "./names.ts";
 import { REQUEST_ID_PREFIX } from "./request-id.ts";
 import { createdAt, oneKey, putOp, rangeOp, recordOps } from "./requests.ts";
@@ -22,9 +22,11 @@ export type { DedupParts, DedupRecord } from "./dedup-parts.ts";
 
 /** Prefix of all dedup records. */
 export const DEDUP_PREFIX = "/quorate/dedup/" as Bytes;
-const RETENTION: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
-/** For request IDs, at stores that cannot record replies yet. */
-const SHORT_RETENTION: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
+/** The numbers of the lease families are part of lease IDs, so they must not change. Other recipes use those from 256 on. */
+const LEASE_FAMILY = { idempotencyKeys: 1, requestIds: 255 };
+const KEY_RETENTION: SharedLease = { family: LEASE_FAMILY.idempotencyKeys, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
+/** Request IDs need dedup records only at stores that cannot record replies yet. */
+const REQUEST_ID_RETENTION: SharedLease = { family: LEASE_FAMILY.requestIds, sliceMs: 60_000, keepMs: 600_000 };
 const KEY_CHARS_MAX = 256;
 const DIGEST_CHARS = 16;
 
@@ -45,7 +47,7 @@ const NO_DEDUP: Omit<DedupParts, "record"> = { compare: [], reads: [], recorded:
  * of a request ID (`RequestRecorder`).
  * @throws QuorateError `badField`; `keyReused`; what `operation` throws
  */
-export async function once<T>(
+export async function deduplicate<T>(
   context: RecipeContext,
   { kind, name, key, request, signal }: DedupRequest,
   operation: (parts: DedupParts) => Promise<T>,
@@ -54,24 +56,23 @@ export async function once<T>(
   if (key.length < 1 || key.length > KEY_CHARS_MAX) {
     throw errBadField("idempotency-key", `idempotency-key: must have 1 to ${KEY_CHARS_MAX} characters; it has ${key.length}`);
   }
-  const noteKey = (prefixOf(`dedup/${kind}`, name) + (await sha256(key))) as Bytes;
+  const recordKey = (prefixOf(`dedup/${kind}`, name) + (await sha256(key))) as Bytes;
   const digest = (await sha256(JSON.stringify(request))).slice(0, DIGEST_CHARS);
-  return withSharedLease(
-    context,
-    key.startsWith(REQUEST_ID_PREFIX) ? SHORT_RETENTION : RETENTION,
-    (lease) => {
-      const partsAt = (at: Bytes): DedupParts => partsOf(at, digest, lease);
-      return context.dedup === undefined ? operation(partsAt(noteKey)) : context.dedup(noteKey, partsAt, operation);
-    },
-    { signal },
-  );
+  const retention = key.startsWith(REQUEST_ID_PREFIX) ? REQUEST_ID_RETENTION : KEY_RETENTION;
+  const layout = context.dedup ?? singleRecord;
+  const runWithLease = (lease: LeaseId): Promise<T> => layout(recordKey, (at) => partsOf(at, digest, lease), operation);
+  return withSharedLease(context, retention, runWithLease, { signal });
 }
+
+/** The default layout: one record, which all callers share. */
+const singleRecord: DedupLayout = (key, partsAt, operation) => operation(partsAt(key));
 
 /** Whether a comparison is the check that a dedup record does not exist yet. */
 export function checksDedupRecord({ key }: Compare): boolean {
   return key.startsWith(DEDUP_PREFIX);
 }
 
+/** The parts for the record at `key`. @param digest of the request */
 function partsOf(key: Bytes, digest: string, lease: LeaseId): DedupParts {
   return {
     compare: [createdAt(key, 0)],

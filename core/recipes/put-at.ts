@@ -3,7 +3,7 @@ import type { Bytes } from "../bytes/bytes.ts";
 import { isQuorateError } from "../errors.ts";
 import type { Compare, KeyValue, Operation, TxnRequest, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, RecipeContext } from "./client-port.ts";
-import { type DedupRequest, once } from "./dedup.ts";
+import { type DedupRequest, deduplicate } from "./dedup.ts";
 import { commit } from "./retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "./requests.ts";
 
@@ -54,7 +54,7 @@ export async function putAt(
 ): Promise<PutAt> {
   const condition = ifRevision === undefined ? compare : [modifiedAt(key, ifRevision), ...compare];
   const idempotencyKey = retryKeyOf(context);
-  return once(context, { ...of, key: idempotencyKey, request: [] }, async (parts): Promise<PutAt> => {
+  return deduplicate(context, { ...of, key: idempotencyKey, request: [] }, async (parts): Promise<PutAt> => {
     const writes = [...before, putOp(key, value), ...parts.record()];
     const request = txnOf([...condition, ...parts.compare], writes, [rangeOp(oneKey(key)), ...parts.reads]);
     const result = await commitOnce(context, request, { idempotencyKey, signal });

@@ -13,7 +13,7 @@ import type { Compare, KeyValue, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
-import { once } from "../dedup.ts";
+import { deduplicate } from "../dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
 import { type Attempt, WatchSupervisor } from "../watch-supervisor.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
@@ -144,7 +144,7 @@ async function publish(
   const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
   // Even without an idempotency key, a late retry must not undo newer changes.
   const key = idempotencyKey ?? retryKeyOf(context);
-  return once(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
+  return deduplicate(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
     const validate = async (seen: TxnResult) => {
       const recorded = parts.recorded(foundAt(seen, reads.length));
       const [kv] = foundAt(seen, 0);
@@ -584,7 +584,7 @@ function publishedBefore(
   request: readonly unknown[],
   { idempotencyKey: key, signal }: PublishOptions,
 ): Promise<number | undefined> {
-  return once(context, { kind: KIND, name: namespace, key, request, signal }, async ({ reads, recorded }) => {
+  return deduplicate(context, { kind: KIND, name: namespace, key, request, signal }, async ({ reads, recorded }) => {
     if (reads.length === 0) return undefined;
     const seen = await commit(context, txnOf([], reads), { signal });
     return recorded(foundAt(seen, 0))?.revision;

@@ -10,7 +10,7 @@ import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errConflict, errContended, isReason } from "../../errors.ts";
 import type { Compare, KeyRange, KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { type DedupParts, once } from "../dedup.ts";
+import { type DedupParts, deduplicate } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { prefixOf } from "../names.ts";
 import { type PutAt, isNotApplied, putAt } from "../put-at.ts";
@@ -67,7 +67,7 @@ export async function addToCounter(context: RecipeContext, name: string, n: bigi
   if ((options.min ?? INT64_MIN) > (options.max ?? INT64_MAX)) throw errBadField("min", "min: must not be above max");
   const shard = shards === 1 ? undefined : ((prefixOf(KIND, name) + (context.host.randomBytes(1)[0]! % shards).toString()) as Bytes);
   const request = [n, options.min, options.max, shards].map(String);
-  return once(context, { kind: KIND, name, key: idempotencyKey, request, signal }, async (parts) => {
+  return deduplicate(context, { kind: KIND, name, key: idempotencyKey, request, signal }, async (parts) => {
     // With a dedup record, a retry finds the result of an earlier attempt. Without one, retrying is unsafe.
     const attempt = (): Promise<Count> =>
       shard === undefined ? addToTotal(context, name, n, options, parts) : add(context, { key: shard }, n, options, parts);

@@ -12,7 +12,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { QuorateError, errBadField, errConflict, errPermissionDenied, isQuorateError, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, Operation, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { type DedupParts, once } from "../dedup.ts";
+import { type DedupParts, deduplicate } from "../dedup.ts";
 import { type RateResult, type Arrival, type Rate, type Rule, rateOf, refillMs, rescale, take } from "./gcra.ts";
 import { extendSubjects } from "./limit-expiry.ts";
 import { prefixOf, segmentOf } from "../names.ts";
@@ -75,7 +75,7 @@ export async function takeOne(
   const rate = options.rule === undefined ? undefined : rateOf(options.rule);
   const request = [subject, options.n, reserve, rate];
   subjectKey(name, subject); // refuses a bad name before a lease is granted
-  return once(context, { kind: KIND, name, key, request, signal }, async (parts) => {
+  return deduplicate(context, { kind: KIND, name, key, request, signal }, async (parts) => {
     const records = ([one]: readonly Verdict[]) => (isAllowed(one!) ? parts.record(utf8Encode(JSON.stringify(one))) : []);
     const demands = { ...policy, rate, demands: [{ n, reserve }], records, dedup: parts };
     const { verdicts, revision } = await takeAll(context, name, subject, demands, retryOptions);

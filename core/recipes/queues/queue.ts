@@ -11,7 +11,7 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField, errQueueFull } from "../../errors.ts";
 import type { Operation, TxnResult } from "../../store/command.ts";
 import type { CallOptions, OnceOptions, RecipeContext } from "../client-port.ts";
-import { type DedupParts, once } from "../dedup.ts";
+import { type DedupParts, deduplicate } from "../dedup.ts";
 import { segmentOf } from "../names.ts";
 import { afterEnqueue, prepareEnqueue } from "./queue-add.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
@@ -57,7 +57,7 @@ export async function enqueue(
   if (itemName !== undefined) segmentOf(itemName, "name");
   // The time identifies the request, because the remaining delay differs with each repetition.
   const request = [bodies, atMs === undefined ? delay : { atMs }, priority, options.group, itemName];
-  return once(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
+  return deduplicate(context, { kind: "queues", name, key: idempotencyKey, request, signal }, async (parts) =>
     idsAt(await putWithin(context, name, { puts, itemName, parts, signal, isOnce: idempotencyKey !== undefined }), bodies.length),
   );
 }

@@ -11,7 +11,7 @@ import { type ErrorCode, type QuorateError, errAbsent, errBadField, isQuorateErr
 import type { Compare, KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { unchangedOps } from "../declare.ts";
-import { once } from "../dedup.ts";
+import { deduplicate } from "../dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { prepareEnqueue } from "./queue-add.ts";
@@ -226,7 +226,7 @@ export async function runSchedule(
   const schedule = await readSchedule(context, name, { signal });
   if (schedule === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
   const message = messageOf(schedule, context.host.clockMs());
-  return once(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, async (parts) => ({
+  return deduplicate(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, async (parts) => ({
     revision: await putWithin(context, schedule.queue, { puts: [message], parts, signal, isOnce: idempotencyKey !== undefined }),
   }));
 }

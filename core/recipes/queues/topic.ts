@@ -13,7 +13,7 @@ import { type QuorateError, errBadField, errConflict, isReason } from "../../err
 import type { KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
-import { once } from "../dedup.ts";
+import { deduplicate } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
 import { putOwnAt } from "../put-at.ts";
@@ -67,7 +67,7 @@ const lastSeen: LastSeen<{ readonly retention: Retention; readonly modRevision: 
  */
 export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
   const { idempotencyKey, signal } = options;
-  return once(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
+  return deduplicate(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
     for (;;) {
       const { modRevision, retention } =
         lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, { signal }));

@@ -58,7 +58,7 @@ export const BYTES = "bytes";
  * - `none`: it runs again. For operations without a lasting effect, and for renewals, which must never succeed without renewing.
  * - `command`: the handler passes `Call.once` with its commands, and the state machine deduplicates them.
  * - `note`: for operations whose effect would double. With the caller's own key, the handler reads the header and its recipe writes a
- *   deduplication note (core/recipes/dedup.ts). With a request ID, the reply is recorded, and the handler never runs again.
+ *   dedup record (core/recipes/dedup.ts). With a request ID, the reply is recorded, and the handler never runs again.
  * - `reply`: the reply is recorded. The handler runs again only if the first delivery did not finish, for example because its member stopped.
  * - `acquire`: it runs again with the same lease (`?id`), which renews it, but only while the first acquisition lasts.
  */
