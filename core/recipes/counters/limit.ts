@@ -116,7 +116,7 @@ interface Demands extends TakePolicy {
 interface Usage extends Arrival {
   /** Random ID of the call that wrote it. */
   readonly by?: string;
-  /** When it was written, and under which rule. Earlier releases leave it out. */
+  /** When it was written, and under which rule. Releases before 0.3 leave it out. */
   readonly under?: readonly [atMs: number, limit: number, perMs: number] | undefined;
 }
 
