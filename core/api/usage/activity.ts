@@ -9,11 +9,14 @@ export const PAUSE_MS_MAX = 300_000;
 export interface Activity {
   firstMs: number;
   lastMs: number;
+  /** The requests before and after the latest pause of at least `SUSTAINED_MS`. */
+  pause?: { readonly beforeMs: number; readonly afterMs: number };
 }
 
 /** Adds a request. After a long pause, it is the first of a new series. */
 export function extend(activity: Activity, nowMs: number): void {
   if (nowMs - activity.lastMs > PAUSE_MS_MAX) activity.firstMs = nowMs;
+  if (nowMs - activity.lastMs >= SUSTAINED_MS) activity.pause = { beforeMs: activity.lastMs, afterMs: nowMs };
   activity.lastMs = nowMs;
 }
 
@@ -22,7 +25,9 @@ export function extend(activity: Activity, nowMs: number): void {
  * burst is over before an alert fires, while rare requests keep it firing.
  * @param fromMs earlier requests do not count
  */
-export function isSustained({ firstMs, lastMs }: Activity, nowMs: number, fromMs = -Infinity): boolean {
-  const lastedMs = lastMs - Math.max(firstMs, fromMs);
+export function isSustained({ firstMs, lastMs, pause }: Activity, nowMs: number, fromMs = -Infinity): boolean {
+  // Otherwise one request would be enough, long after an idle service was scaled to zero.
+  const resumedMs = pause !== undefined && pause.beforeMs < fromMs ? pause.afterMs : -Infinity;
+  const lastedMs = lastMs - Math.max(firstMs, fromMs, resumedMs);
   return lastedMs >= SUSTAINED_MS && nowMs - lastMs <= Math.min(lastedMs, PAUSE_MS_MAX);
 }

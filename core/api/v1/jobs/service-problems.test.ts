@@ -113,6 +113,18 @@ test("restarts that take 15 seconds are no outage, however many follow each othe
   }
 });
 
+test("after scaling to zero, the time counts from the first request that finds no instance", async () => {
+  await register("orders/a");
+  await keepAsking(10, 5_000);
+  await store.advance(MINUTE_MS);
+  await send("DELETE", "services/orders/a");
+  await store.advance(2 * MINUTE_MS);
+  await keepAsking(3, 5_000);
+  expect(await findings()).toEqual([]);
+  await keepAsking(2, 5_000);
+  expect(await findings()).toEqual(["down orders removed"]);
+});
+
 test("one request is no outage, and a short burst ends before an alert fires", async () => {
   await removeOrders();
   await store.advance(10 * MINUTE_MS);
