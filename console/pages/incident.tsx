@@ -4,9 +4,9 @@
  */
 import { useRef } from "preact/hooks";
 import {
-  DOWN_CAUSES,
   type Incident as Report,
   type IncidentMember,
+  causeText,
   clockSkewText,
   expiringAppLines,
   failingJobsText,
@@ -17,6 +17,7 @@ import {
   jobLines,
   revokedAppLines,
   stalledText,
+  unknownServiceLines,
 } from "../../client/diagnosis/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
@@ -26,6 +27,7 @@ import { nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
 import { diagnosed } from "../parts/cluster/diagnosis.ts";
+import { namespacesByOutage, splitDown, withOutages } from "../parts/cluster/outages.ts";
 import { Commands } from "../parts/commands.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -46,47 +48,46 @@ const REPORT: ApiCall = { method: "GET", path: "/v1/incident" };
 
 const sharedPoll = new SharedPoll<Report>();
 
-/** Polls the brief report, and periodically the more expensive full one. */
+/** Polls the brief report, and periodically the more expensive full one. The verdict is always the brief one, which covers only the cluster. */
 function reader(): (signal: AbortSignal) => Promise<Report> {
-  let [count, before] = [0, undefined as Report | undefined];
+  let [count, work] = [0, {} as Partial<Report>];
   return (signal) =>
     sharedPoll.get(
       `incident ${STORE} ${token.value}`,
       async (over) => {
-        const isBrief = before !== undefined && count % FULL_REPORT_EVERY !== 0;
-        const found = await send<Report>(isBrief ? { ...REPORT, path: `${REPORT.path}?brief` } : REPORT, over);
+        const [brief, full] = await Promise.all([
+          send<Report>({ ...REPORT, path: `${REPORT.path}?brief` }, over),
+          count % FULL_REPORT_EVERY === 0 ? send<Report>(REPORT, over) : undefined,
+        ]);
         count++;
-        return (before = { ...(isBrief && workIn(before)), ...found });
+        if (full !== undefined) work = Object.fromEntries(Object.entries(full).filter(([field]) => ONLY_IN_FULL_REPORT.has(field)));
+        return { ...work, ...brief };
       },
       signal,
     );
 }
 
-/** The fields that a brief report omits. */
-function workIn(report: Report | undefined): Partial<Report> {
-  if (report?.failing === undefined || report.held === undefined || report.still === undefined) return {};
-  const { failing, held, still, jobs, namespaceJobs = [], expiringApps = [], revokedApps = [], deadLetters, namespaceFailures } = report;
-  const { down, incomplete, rotatedApps } = report;
-  return {
-    ...(down && { down }),
-    ...(incomplete && { incomplete }),
-    ...(rotatedApps && { rotatedApps }),
-    failing,
-    held,
-    still,
-    expiringApps,
-    namespaceJobs,
-    revokedApps,
-    ...(jobs && { jobs }),
-    ...(deadLetters && { deadLetters }),
-    ...(namespaceFailures && { namespaceFailures }),
-  };
-}
+const ONLY_IN_FULL_REPORT: ReadonlySet<string> = new Set<keyof Report>([
+  "down",
+  "downCount",
+  "unknownServices",
+  "failing",
+  "held",
+  "still",
+  "incomplete",
+  "jobs",
+  "deadLetters",
+  "namespaceJobs",
+  "namespaceFailures",
+  "expiringApps",
+  "rotatedApps",
+  "revokedApps",
+]);
 
 export function Incident() {
   const read = useRef<ReturnType<typeof reader>>();
   const { last, error } = usePoll((read.current ??= reader()), EVERY_MS);
-  const report = last === undefined ? undefined : diagnosed(last);
+  const report = last === undefined ? undefined : withOutages(diagnosed(last));
   const lastResponseMs = useRef(0);
   if (error === undefined && report !== undefined) lastResponseMs.current = Date.now();
   if (report === undefined && error === undefined) return insteadOf({}, "the report") ?? null;
@@ -144,13 +145,16 @@ function Unreachable({ sinceMs }: { readonly sinceMs: number }) {
   );
 }
 
-/** In a healthy cluster, application problems are shown as warnings. */
+/** In a healthy cluster, application problems other than outages are shown as warnings. */
 const STATES = { ok: "warn", warning: "warn", bad: "bad" } as const;
 
-const downText = (count: number): string => counted(count, "service cannot take requests", "services cannot take requests");
+const unusableText = (count: number): string => `${counted(count, "service has", "services have")} no usable instance`;
 const failingText = (count: number): string => counted(count, "instance fails its check", "instances fail their checks");
 const standingText = (count: number): string => counted(count, "consumer stands still", "consumers stand still");
 const countJobs = ({ jobs, namespaceJobs = [] }: Report): number => namespaceJobs.reduce((sum, { count }) => sum + count, jobs?.count ?? 0);
+
+/** A token that nobody sends is only a note. */
+const endingTokens = (report: Report) => expiringAppLines(report).filter(({ state }) => state !== "ok");
 
 /** Problems of the applications that use the store. */
 function applicationProblems(report: Report): readonly string[] {
@@ -160,7 +164,8 @@ function applicationProblems(report: Report): readonly string[] {
   const revokedApps = (onlyJobs: boolean) =>
     revokedAppLines({ revokedApps: (report.revokedApps ?? []).filter((one) => (one.onlyJobs ?? false) === onlyJobs) });
   return [
-    ...(down === undefined || down.count === 0 ? [] : [downText(down.count)]),
+    ...(down === undefined || down.count === 0 ? [] : [unusableText(down.count)]),
+    ...unknownServiceLines(report).map(({ what }) => `callers ask for ${what}`),
     ...incompleteLines(report).map(({ what }) => `not all ${what} were examined`),
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
     ...(deadlocked === 0 ? [] : [`${counted(deadlocked, "lock")} ${deadlocked === 1 ? "is" : "are"} in a deadlock`]),
@@ -168,7 +173,7 @@ function applicationProblems(report: Report): readonly string[] {
     ...(countJobs(report) === 0 ? [] : [failingJobsText(countJobs(report))]),
     ...(report.deadLetters === undefined ? [] : [`${counted(report.deadLetters.count, "queue has", "queues have")} dead letters`]),
     ...(others === 0 ? [] : [`${counted(others, "namespace has", "namespaces have")} dead letters or unhealthy services`]),
-    ...new Set([...revokedApps(false), ...expiringAppLines(report)].map(({ what }) => `${what} needs a new token`)),
+    ...new Set([...revokedApps(false), ...endingTokens(report)].map(({ what }) => `${what} needs a new token`)),
     ...revokedApps(true).map(({ what }) => `${what} needs to sync its jobs`),
   ];
 }
@@ -232,6 +237,7 @@ function save(report: Report): void {
 function Details({ report }: { readonly report: Report }) {
   const { members, alarms = [], down, failing, held, still, incomplete } = report;
   const isQuiet = incomplete === undefined && [down, failing, held, still].every((list) => list?.count === 0);
+  const { asked, unasked } = splitDown(report);
   return (
     <>
       {alarms.length > 0 && (
@@ -242,9 +248,9 @@ function Details({ report }: { readonly report: Report }) {
           }}
         />
       )}
+      <UnusableServices title={`${counted(asked.count, "service is", "services are")} down`} list={asked} />
       <h2>Members</h2>
       <Members members={members} />
-      {down !== undefined && down.count > 0 && <DownServices down={down} />}
       <Failures report={report} />
       {incompleteLines(report).map(({ what, found }) => (
         <Nothing key={found}>
@@ -329,37 +335,40 @@ function Details({ report }: { readonly report: Report }) {
           <More list={still} />
         </>
       )}
+      <UnusableServices title={`${unusableText(unasked.count)}, and no known caller`} list={unasked} />
     </>
   );
 }
 
-function DownServices({ down }: { readonly down: NonNullable<Report["down"]> }) {
+function UnusableServices({ title, list }: { readonly title: string; readonly list: NonNullable<Report["down"]> }) {
+  if (list.count === 0) return null;
   return (
     <>
-      <h2>{downText(down.count)}</h2>
-      <Table label="Services that cannot take requests" columns={["Service", "State", "Last expiry"]}>
-        {down.first.map(({ service, cause, expired: [last] }) => (
-          <tr key={service} data-down={service}>
+      <h2>{title}</h2>
+      <Table label={title} columns={["Service", "State", "Since"]}>
+        {list.first.map(({ service, since, ...state }) => (
+          <tr key={service} data-unusable={service}>
             <th scope="row">
               <Link to={`services/${nameSegment(service)}`}>
                 <Name text={service} />
               </Link>
             </th>
-            <td class="long">{DOWN_CAUSES[cause]}</td>
-            <td>{last === undefined ? DASH : <When ms={last.expiredAt} />}</td>
+            <td>{causeText(state)}</td>
+            <td>{since === undefined ? "unknown" : <When ms={since} />}</td>
           </tr>
         ))}
       </Table>
-      <More list={down} />
+      <More list={list} />
     </>
   );
 }
 
 function Failures({ report }: { readonly report: Report }) {
   const { jobs, deadLetters } = report;
+  const lines = [...revokedAppLines(report), ...endingTokens(report), ...jobLines(report), ...unknownServiceLines(report)];
   const rows = [
-    ...[...revokedAppLines(report), ...jobLines(report)].map(({ what, found }) => [what, found] as const),
-    ...failingNamespaces(report).map((one) => [`namespace ${one.namespace}`, failuresText(one)] as const),
+    ...namespacesByOutage(report).map((one) => [`namespace ${one.namespace}`, failuresText(one)] as const),
+    ...lines.map(({ what, found }) => [what, found] as const),
   ];
   if (rows.length === 0) return null;
   return (
@@ -367,7 +376,7 @@ function Failures({ report }: { readonly report: Report }) {
       <h2>Jobs, queues and apps with a problem</h2>
       <Table label="Jobs, queues and apps with a problem" columns={["Name", "Problem"]}>
         {rows.map(([title, problem]) => (
-          <tr key={title}>
+          <tr key={`${title} ${problem}`}>
             <th scope="row">
               <Name text={title} />
             </th>

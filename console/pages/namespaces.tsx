@@ -1,6 +1,6 @@
 /** The namespaces with their usage and limits, and links to their consoles. Only administrators of the cluster can list them. */
 import { useEffect } from "preact/hooks";
-import { failuresText } from "../../client/diagnosis/incident.ts";
+import { type FailureCounts, failuresText } from "../../client/diagnosis/incident.ts";
 import { NAMESPACE } from "../base.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { DEFAULT_STORE, type ListedNamespace, type NamespacePage, listNamespaces, statusOf } from "../parts/namespaces/namespaces.ts";
@@ -65,9 +65,11 @@ export function Namespaces() {
         <Empty example="quorate namespace create orders">There are no namespaces yet.</Empty>
       ) : (
         <Table label="Namespaces" columns={COLUMNS}>
-          {namespaces.map((one) => (
-            <Row key={one.name} of={one} />
-          ))}
+          {namespaces
+            .toSorted((a, b) => downIn(b) - downIn(a))
+            .map((one) => (
+              <Row key={one.name} of={one} />
+            ))}
         </Table>
       )}
       {(more || after !== "") && (
@@ -83,6 +85,8 @@ export function Namespaces() {
     </>
   );
 }
+
+const downIn = ({ failures }: ListedNamespace): number => failures?.downServices ?? 0;
 
 const count = (number: number): string => number.toLocaleString("en");
 
@@ -123,15 +127,24 @@ function State({ of: { name, alarms, failures } }: { readonly of: ListedNamespac
       {raised !== "" && <span class="tag bad">{raised}</span>}{" "}
       {failed !== "" && (
         <StoreLink name={name} to="overview">
-          {failures === undefined
-            ? failed
-            : failed.split(", ").map((text) => (
-                <div key={text}>
-                  <span class="tag bad">{text}</span>
-                </div>
-              ))}
+          {failures === undefined ? failed : <FailureTags of={failures} />}
         </StoreLink>
       )}
     </>
   );
+}
+
+/** As in `quorate doctor`, only what affects users or has stopped is bad. */
+function FailureTags({ of }: { readonly of: FailureCounts }) {
+  const { revokedToken = false, downServices = 0, jobs = 0, ...warnings } = of;
+  const tags = (tone: string, failures: FailureCounts) =>
+    failuresText(failures)
+      .split(", ")
+      .filter((text) => text !== "")
+      .map((text) => (
+        <div key={text}>
+          <span class={`tag ${tone}`}>{text}</span>
+        </div>
+      ));
+  return <>{[...tags("bad", { revokedToken, downServices, jobs }), ...tags("warn", warnings)]}</>;
 }

@@ -1,5 +1,6 @@
 /** The state of all services, and the registered and expired instances of one. */
 import { useMemo } from "preact/hooks";
+import { causeText } from "../../client/diagnosis/incident.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { markedBy } from "../../core/recipes/registry/maintenance.ts";
 import { nameAt } from "../key-value.ts";
@@ -10,25 +11,29 @@ import { ExpiredTable } from "../parts/recipes/expired-table.tsx";
 import { InstanceTable } from "../parts/recipes/instance-table.tsx";
 import { type Instance, instanceIn } from "../parts/recipes/instances.ts";
 import { UnappliedMarks } from "../parts/recipes/maintenance.tsx";
-import { healthOf } from "../parts/recipes/service-health.ts";
-import { useExpired } from "../parts/recipes/service-history.ts";
+import { type ServiceHealth, healthOf } from "../parts/recipes/service-health.ts";
+import { useServiceRecords } from "../parts/recipes/service-history.ts";
 import { ServiceTable, StateTag } from "../parts/recipes/service-table.tsx";
+import { When } from "../parts/when.tsx";
 import { Link } from "../router.tsx";
 
 /** Paths: `services` and `services/NAME`. */
 export function Services({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
   const keys = useKeys([name === "" ? "/quorate/services/" : `/quorate/services/${segmentOf(name)}/`]);
-  const expired = useExpired();
+  const records = useServiceRecords();
   const stored = keys.value?.keys[0];
   const instances = useMemo(() => (stored ?? []).flatMap(instanceIn), [stored]);
   const marks = useMemo(() => unappliedMarks(stored ?? [], instances), [stored, instances]);
-  const records = useMemo(() => expired.value?.filter(({ service }) => name === "" || service === name) ?? [], [expired.value, name]);
-  const services = useMemo(() => healthOf(instances, records), [instances, records]);
+  const services = useMemo(
+    () => healthOf(instances, records.value).filter((one) => name === "" || one.name === name),
+    [instances, records.value, name],
+  );
   if (stored === undefined) return insteadOf(keys, "services");
   // Without the records, a service that has lost all instances would seem not to exist.
-  if (expired.value === undefined && expired.error === undefined) return insteadOf(expired, "services");
-  const error = keys.error ?? expired.error;
+  if (records.value === undefined && records.error === undefined) return insteadOf(records, "services");
+  const error = keys.error ?? records.error;
+  const expired = records.value?.services.find(({ service }) => service === name);
   return (
     <>
       {error !== undefined && <Failure error={error} />}
@@ -40,6 +45,7 @@ export function Services({ rest }: { readonly rest: string }) {
           </strong>
         </p>
       )}
+      {name !== "" && services[0] !== undefined && <Cause of={services[0]} knowsCallers={records.value?.outages !== undefined} />}
       {services.length === 0 && (
         <Empty example={`quorate service register ${name || "web"} web-1 10.0.0.1 --port 8080`}>
           No instances are registered{name === "" ? "" : ` for ${inText(name)}`}.
@@ -47,9 +53,27 @@ export function Services({ rest }: { readonly rest: string }) {
       )}
       {name === "" && services.length > 0 && <ServiceTable services={services} />}
       {name !== "" && instances.length > 0 && <InstanceTable key={name} name={name} instances={instances} />}
-      {name !== "" && records[0] !== undefined && <ExpiredTable of={records[0]} />}
+      {expired !== undefined && <ExpiredTable of={expired} />}
       <UnappliedMarks marks={marks} />
     </>
+  );
+}
+
+/** Says why a service cannot take requests, since when, and whether that affects callers. */
+function Cause({ of: { state, cause, since }, knowsCallers }: { readonly of: ServiceHealth; readonly knowsCallers: boolean }) {
+  if (cause === undefined) return null;
+  const asked = state === "down";
+  return (
+    <p data-cause={cause}>
+      It is {causeText({ asked, cause })}.
+      {since !== undefined && (
+        <>
+          {" "}
+          It has had no usable instance since <When ms={since} />.
+        </>
+      )}
+      {knowsCallers && (asked ? " Callers keep asking for it." : " No caller is known to ask for it.")}
+    </p>
   );
 }
 

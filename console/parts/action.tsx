@@ -120,10 +120,16 @@ const callIn = (call: ActionProps["call"]): ApiCall => (typeof call === "functio
 
 /** A button that copies a request as a curl command. */
 export function AsCurl({ call }: Pick<ActionProps, "call">) {
+  return <CopyCurl command={typeof call === "function" ? () => asCurl(call()) : asCurl(call)} />;
+}
+
+/** A button that copies curl commands. @param command a function if it takes long to create */
+export function CopyCurl({ command }: { readonly command: string | (() => string) }) {
+  const isLazy = typeof command === "function";
   const copy = (): Promise<void> =>
-    copyText(asCurl(callIn(call)), `Command copied.${token.value === "" ? "" : " It reads your token from the variable TOKEN."}`);
+    copyText(isLazy ? command() : command, `Command copied.${token.value === "" ? "" : " It reads your token from the variable TOKEN."}`);
   return (
-    <button type="button" class="quiet" title={typeof call === "function" ? undefined : asCurl(call)} onClick={() => void copy()}>
+    <button type="button" class="quiet" title={isLazy ? undefined : command} onClick={() => void copy()}>
       Copy as curl
     </button>
   );

@@ -1,6 +1,7 @@
 /** The state of services, as the overview and the page of services show it. */
 import { expect, test } from "vitest";
-import { healthOf, sharesOf } from "../../console/parts/recipes/service-health.ts";
+import { healthOf, isDismissible, sharesOf } from "../../console/parts/recipes/service-health.ts";
+import { REMEMBERED_MS } from "../../core/recipes/registry/expired-service.ts";
 import type { ServiceStatus } from "../../core/recipes/registry/services.ts";
 
 const instance = (service: string, status: ServiceStatus, weight = 1) => ({ service, status, weight });
@@ -22,22 +23,40 @@ test("counts the instances of each service by status, and visits each only once"
   expect(looks).toBe(10_003);
 });
 
-test("unhealthy services come first, also those that have no instance left", () => {
-  const expired = { instances: [{ id: "a", address: "a", incarnation: 1, expiredAt: 1 }], omitted: 2 };
-  const health = healthOf(
-    [instance("a", "passing"), instance("b", "warning"), instance("c", "passing", 0), instance("d", "critical")],
-    [
-      { ...expired, service: "a", down: false },
-      { ...expired, service: "e", down: true },
-    ],
-  );
+const time = 2 * REMEMBERED_MS;
+const record = (service: string, more: object = {}, down = true) => ({
+  service,
+  down,
+  omitted: 2,
+  instances: [{ id: "a", address: "a", incarnation: 1, expiredAt: time, ...more }],
+});
+const registered = [instance("a", "passing"), instance("b", "warning"), instance("c", "passing", 0), instance("d", "critical")];
+const services = [record("a", {}, false), record("e"), record("old", { expiredAt: 1 }), record("drained", { expected: true })];
+
+test("only services that callers ask for are down, the latest first, and harmless expiries come last", () => {
+  const outages = [
+    { service: "x", cause: "expired", since: 5 },
+    { service: "y", cause: "removed", since: 9 },
+    { service: "a", cause: "removed", since: 9 },
+  ] as const;
+  const health = healthOf(registered, { services: [...services, record("x")], outages, time });
   expect(health.map(({ name, state, counts }) => `${name} ${state} ${counts.expired}`)).toEqual([
-    "d down 0",
-    "e down 3",
-    "c out of traffic 0",
+    "y down 0",
+    "x down 3",
+    "d unusable 0",
     "b degraded 0",
+    "c out of traffic 0",
+    "e expired 3",
     "a healthy 3",
+    "drained ended 3",
+    "old ended 3",
   ]);
+  expect(health.filter(isDismissible).map(({ name }) => name)).toEqual(["e", "drained", "old"]);
+});
+
+test("with a release that knows nothing of callers, every failure is an outage", () => {
+  const down = healthOf(registered, { services }).filter(({ state }) => state === "down");
+  expect(down.map(({ name }) => name)).toEqual(["e", "old", "d"]);
 });
 
 test("traffic goes to passing instances by weight, and to those with a warning only if none is passing", () => {

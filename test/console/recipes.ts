@@ -37,15 +37,15 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       expect((await steps.next()).value).toMatchObject({ changes: [{ type: "down", cause: "delete" }] });
     });
 
-    test("a service whose instances have expired is shown as down until it is removed", async () => {
+    test("a service whose instances have expired while nobody asks for it is a warning until it is removed", async () => {
       const { page } = lab();
-      await connectAll(lab().url).services.announce("lost", "a", { address: "10.0.0.7", version: "1.2" }, { ttl: "2s" });
+      await fetch(`${lab().url}/v1/services/lost/a?ttl=2s`, { method: "PUT", body: '{"address":"10.0.0.7","version":"1.2"}' });
       await lab().open("services");
-      await page.locator("tbody tr").first().and(page.locator('[data-service="lost"][data-state=down]')).waitFor();
+      await page.locator('tr[data-service="lost"][data-state=expired]').waitFor();
       await lab().open("incident");
-      await page.locator('tr[data-down="lost"]').waitFor();
+      await page.locator('tr[data-unusable="lost"]').waitFor();
       await lab().open("overview");
-      await page.getByRole("link", { name: "lost down, because its instances have expired" }).click();
+      await page.locator("li.warn").getByRole("link", { name: "lost unusable, because its instances have expired" }).click();
       await page.locator('tr[data-expired="lost/a"]').getByText("1.2").waitFor();
       await lab().confirm(lab().button("Remove expired instances …"), "Remove");
       await page.getByText("No instances are registered for lost").waitFor();

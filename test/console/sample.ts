@@ -1,5 +1,6 @@
 /** Sample data for screenshots: services, contended locks, a queue with dead letters, and a rollout in progress. */
 import { Session, acknowledgeConfig, connectAll } from "../../client/all.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
 import { NAMES } from "./incident.ts";
 import type { ConsoleLab } from "./lab.ts";
 
@@ -66,7 +67,7 @@ export async function fillRemainingPages(lab: ConsoleLab): Promise<void> {
   await fetch(`${lab.url}/v1/schedules/nightly`, { method: "PUT", body: JSON.stringify(schedule) });
 }
 
-/** Adds services in each state for the picture of the README. One of them is down after two seconds. */
+/** Adds services in each state for the picture of the README. One of them is down after twenty seconds of calls. */
 export async function addSampleServices(lab: ConsoleLab): Promise<void> {
   const { services } = connectAll(lab.url);
   const versions = { orders: ["1.8.2", "1.8.2", "1.8.2", "1.9.0"], prices: ["41"], search: ["3.1.0", "3.1.0"], mailer: ["0.9.4", "0.9.4"] };
@@ -74,5 +75,7 @@ export async function addSampleServices(lab: ConsoleLab): Promise<void> {
     const ttl = name === "mailer" ? "2s" : "1h";
     for (const [n, version] of all.entries()) await services.announce(name, `${name}-${n}`, { address: `10.1.${n}.7`, version }, { ttl });
   }
-  await lab.page.locator('tr[data-service="mailer"][data-state=down]').waitFor();
+  const down = lab.page.locator('tr[data-service="mailer"][data-state=down]');
+  const isDown = async (): Promise<boolean> => (await services.list("mailer")).length === 0 && (await down.isVisible());
+  await untilTrue(isDown, { what: () => "mailer is down" });
 }

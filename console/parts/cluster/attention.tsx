@@ -2,18 +2,20 @@
 import { isQuorateError } from "../../../core/errors.ts";
 import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/diagnosis/diagnosis.ts";
 import {
-  DOWN_CAUSES,
+  type DownService,
   type Incident,
   type IncidentJob,
   type IncidentLine,
+  causeText,
   expiringAppLines,
   failingJobsText,
-  failingNamespaces,
   failuresText,
   incompleteLines,
+  isOutage,
   jobLines,
   revokedAppLines,
   rotatedAppLines,
+  unknownServiceLines,
   upgradeHoldLines,
 } from "../../../client/diagnosis/incident.ts";
 import { useMemo } from "preact/hooks";
@@ -25,6 +27,7 @@ import { Link } from "../../router.tsx";
 import { useLive } from "../keys/changes.ts";
 import type { ClusterState } from "./cluster.ts";
 import { diagnosis } from "./diagnosis.ts";
+import { namespacesByOutage, splitDown } from "./outages.ts";
 import { Failure, Nothing } from "../failure.tsx";
 import { Icon } from "../icon.tsx";
 import { type Instance, instanceIn } from "../recipes/instances.ts";
@@ -37,6 +40,7 @@ import { NAMES_MAX } from "../recipes/names-of.ts";
 import { CONFIG, type Rollout, rolloutsNow, upToDate } from "../recipes/rollouts.ts";
 import { counted } from "../units.ts";
 import { type KeysAt, useKeys } from "../keys/use-keys.ts";
+import { timeText } from "../when.tsx";
 
 /** Polling interval for rollouts, which need one request per name. */
 const PACE_MS = 5_000;
@@ -45,6 +49,8 @@ const REPORT_MS = 10_000;
 const PREFIXES = ["/quorate/services/", "/quorate/locks/", "/quorate/rw/"];
 /** Problems shown. If there are more, they have a common cause, and a longer list would not help to find it. */
 const SHOWN_MAX = 50;
+/** More expired services that nobody asks for share one line, so that they do not hide other problems. */
+const EXPIRED_SHOWN_MAX = 3;
 
 interface Problem {
   readonly tone: "bad" | "warn";
@@ -105,16 +111,30 @@ function jobsProblems(report: Partial<Incident>): readonly Problem[] {
   return problems;
 }
 
-/** A service that is down replaces the line on its failing instances. */
-function withDownServices(ofKeys: readonly Problem[], { down = { count: 0, first: [] } }: Partial<Incident>): readonly Problem[] {
-  const names = new Set(down.first.map(({ service }) => service));
-  const all: Problem = { tone: "bad", name: "Services", text: `${down.count} are down or out of traffic`, page: "services" };
+function unusableProblem({ service: name, since, ...state }: DownService): Problem {
+  const text = `${causeText(state)}${since === undefined ? "" : `. No usable instance since ${timeText(since)}`}`;
+  return { tone: isOutage(state) ? "bad" : "warn", name, text, page: "services", of: name };
+}
+
+/** A line for each of these services, and one for the rest. @param rest its tone and text */
+function unusableProblems(shown: readonly DownService[], count: number, rest: Pick<Problem, "tone" | "text">): readonly Problem[] {
+  if (count === shown.length) return shown.map(unusableProblem);
+  const name = counted(count - shown.length, shown.length === 0 ? "service" : "more service");
+  return [...shown.map(unusableProblem), { ...rest, name, page: "services" }];
+}
+
+/** Outages come first. A service without a usable instance replaces the line on its failing instances. */
+function withDownServices(ofKeys: readonly Problem[], report: Partial<Incident>): readonly Problem[] {
+  const { asked, unasked } = splitDown(report);
+  const registered = unasked.first.filter(({ cause }) => cause !== "expired");
+  const warned = unasked.first.length - registered.length > EXPIRED_SHOWN_MAX ? registered : unasked.first;
+  const names = new Set([...asked.first, ...warned].map(({ service }) => service));
   return [
-    ...(down.count > down.first.length ? [all] : []),
-    ...down.first.map(({ service: name, cause }): Problem => {
-      return { tone: cause === "draining" ? "warn" : "bad", name, text: DOWN_CAUSES[cause], page: "services", of: name };
-    }),
+    ...unusableProblems(asked.first, asked.count, { tone: "bad", text: "down" }),
+    ...namespacesByOutage(report).flatMap(servicesOfNamespace),
     ...ofKeys.filter(({ page, name }) => page !== "services" || !names.has(name)),
+    ...unusableProblems(warned, unasked.count, { tone: "warn", text: "no usable instance, and no caller is known" }),
+    ...unknownServiceLines(report).map(problemOf),
   ];
 }
 
@@ -124,27 +144,21 @@ function pageOfJob({ kind, queue }: Partial<IncidentJob>): Pick<Problem, "page" 
   return { page: kind === "schedule" ? "schedules" : "incident" };
 }
 
-/** Each leads to a page of the namespace that lists all that it counts. */
-function namespacesProblems(report: Partial<Incident>): readonly Problem[] {
-  return failingNamespaces(report)
-    .flatMap(({ namespace, criticalServices = 0, downServices = 0, drainedServices = 0, ...ofJobs }): Problem[] => {
-      const place = { name: `namespace ${namespace}`, namespace };
-      return [
-        {
-          ...place,
-          tone: ofJobs.jobs === 0 ? "warn" : "bad",
-          text: failuresText(ofJobs),
-          page: ofJobs.onlyDefinedJobs ? "jobs" : "overview",
-        },
-        {
-          ...place,
-          tone: criticalServices + downServices === 0 ? "warn" : "bad",
-          text: failuresText({ criticalServices, downServices, drainedServices }),
-          page: "services",
-        },
-      ];
-    })
-    .filter(({ text }) => text !== "");
+type NamespaceFailures = ReturnType<typeof namespacesByOutage>[number];
+
+/** It leads to a page of the namespace that lists all that it counts. */
+function namespaceProblem(namespace: string, problem: Pick<Problem, "tone" | "text" | "page">): readonly Problem[] {
+  return problem.text === "" ? [] : [{ name: `namespace ${namespace}`, namespace, ...problem }];
+}
+
+function servicesOfNamespace({ namespace, ...failures }: NamespaceFailures): readonly Problem[] {
+  const text = failuresText({ ...failures, jobs: 0, deadLetters: 0 });
+  return namespaceProblem(namespace, { tone: (failures.downServices ?? 0) === 0 ? "warn" : "bad", text, page: "services" });
+}
+
+function jobsOfNamespace({ namespace, jobs = 0, deadLetters = 0, onlyDefinedJobs }: NamespaceFailures): readonly Problem[] {
+  const text = failuresText({ jobs, deadLetters });
+  return namespaceProblem(namespace, { tone: jobs === 0 ? "warn" : "bad", text, page: onlyDefinedJobs ? "jobs" : "overview" });
 }
 
 /** Known problems of the applications that use the store. */
@@ -164,8 +178,10 @@ function useWork(): {
       ...incompleteLines(report.value ?? {}).map(problemOf),
       ...revokedAppLines(report.value ?? {}).map(problemOf),
       ...jobsProblems(report.value ?? {}),
-      ...namespacesProblems(report.value ?? {}),
-      ...expiringAppLines(report.value ?? {}).map(problemOf),
+      ...namespacesByOutage(report.value ?? {}).flatMap(jobsOfNamespace),
+      ...expiringAppLines(report.value ?? {})
+        .filter(({ state }) => state !== "ok")
+        .map(problemOf),
       ...rolloutsProblems(rollouts.value?.rollouts ?? []),
     ],
     report: report.value ?? {},
@@ -181,7 +197,7 @@ function servicesProblems(instances: readonly Instance[]): Problem[] {
       (text) => text !== "",
     );
     const text = `${counted(all, "instance")}: ${unhealthy.join(", ")}`;
-    return [{ tone: critical > 0 ? "bad" : "warn", name, text, page: "services", of: name } as const];
+    return [{ tone: "warn", name, text, page: "services", of: name } as const];
   });
 }
 
@@ -203,6 +219,7 @@ function clusterProblems({ members }: ClusterState, found: Diagnosis | undefined
 export function Attention({ cluster }: { readonly cluster: ClusterState }) {
   const { problems, report, isKnown, error } = useWork();
   const all = [...clusterProblems(cluster, diagnosis.value), ...problems].toSorted((a, b) => a.tone.localeCompare(b.tone));
+  const notes = [...rotatedAppLines(report), ...expiringAppLines(report)].filter(({ state }) => state === "ok");
   const isHealthy = all.length === 0 && cluster.alarms.length === 0 && isKnown && diagnosis.value !== undefined;
   return (
     <section class="attention" aria-label="Needs attention">
@@ -229,8 +246,8 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
           Other <Link to="namespaces">namespaces</Link> were not checked. Each reports its failures in its own overview.
         </Nothing>
       )}
-      {rotatedAppLines(report).map(({ what, found }) => (
-        <Nothing key={what}>
+      {notes.map(({ what, found }) => (
+        <Nothing key={`${what} ${found}`}>
           For the {what}, {found}.
         </Nothing>
       ))}

@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type Bytes, ZERO, successor } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
+import { kindPrefix } from "../../../core/recipes/names.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
 import { v3Read, endpoints, send, watchStore } from "../../api.ts";
 import { type RangeMessage, rangeUnder } from "../../key-value.ts";
@@ -111,9 +112,33 @@ export function follow(
   after?: number,
   onState: (error: unknown) => void = () => {},
 ): () => void {
+  const range = rangeOf(keys);
+  if (!isOneService(range)) return followRange(range, onBatch, onGap, after, onState);
+  // The store takes a watch of exactly this range for a caller, so looking at a retired service would make it an outage.
+  const [first, others] = [rangeOf({ key: range.key }), { ...range, key: successor(range.key) }];
+  const ends = [followRange(first, onBatch, ignore, after, ignore), followRange(others, onBatch, onGap, after, onState)];
+  return () => {
+    for (const end of ends) end();
+  };
+}
+
+const ignore = (): void => {};
+
+/** As `serviceOfRange` in core/api/usage/service-requests.ts. */
+function isOneService({ key, end }: Range): boolean {
+  const prefix = kindPrefix("services");
+  return key.startsWith(prefix) && key.indexOf("/", prefix.length) === key.length - 1 && end === keysUnder(key).end;
+}
+
+function followRange(
+  range: Range,
+  onBatch: (batch: WatchBatch) => void,
+  onGap: (error: unknown) => void,
+  after: number | undefined,
+  onState: (error: unknown) => void,
+): () => void {
   const over = new AbortController();
   const { signal } = over;
-  const range = rangeOf(keys);
   /** Aborts when the set of reachable members changes: the watched member may have died without closing the connection. */
   let moved = new AbortController();
   const stop = endpoints.subscribe(() => moved.abort());

@@ -1,19 +1,19 @@
 /** The expired instances of one service. */
 import type { ExpiredService } from "../../../core/recipes/registry/expired-service.ts";
-import { segmentOf } from "../../../core/recipes/names.ts";
 import { Confirm } from "../action.tsx";
 import { Nothing } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
 import { When } from "../when.tsx";
+import { forgetExpired } from "./service-history.ts";
 
 export function ExpiredTable({ of: { service, instances, omitted } }: { readonly of: ExpiredService }) {
   return (
     <>
       <h2>{counted(instances.length + omitted, "instance has expired", "instances have expired")}</h2>
       <Table label="Expired instances" columns={["Expired", "Instance", "Address", "Zone", "Version", "Last failure"]}>
-        {instances.map(({ id, expiredAt, address, zone = "", version = "", output = "not renewed in time" }) => (
+        {instances.map(({ id, expiredAt, address, zone = "", version = "", output, expected, inMaintenance }) => (
           <tr key={id} data-expired={`${service}/${id}`}>
             <td>
               <When ms={expiredAt} />
@@ -31,7 +31,7 @@ export function ExpiredTable({ of: { service, instances, omitted } }: { readonly
               <Name text={version} />
             </td>
             <td>
-              <Name text={output} />
+              <Name text={output ?? (expected === true || inMaintenance === true ? "none, its end was expected" : "not renewed in time")} />
             </td>
           </tr>
         ))}
@@ -42,10 +42,10 @@ export function ExpiredTable({ of: { service, instances, omitted } }: { readonly
           trigger="Remove expired instances …"
           title={`Remove the expired instances of ${inText(service)}?`}
           label="Remove"
-          call={() => ({ method: "DELETE", path: `/v1/expired-services/${segmentOf(service)}`, repeatable: true })}
+          call={() => forgetExpired(service)}
           done={`Removed the expired instances of ${inText(service)}.`}
         >
-          They are no longer reported, and their alert ends. Do this if the service is retired. Registered instances stay.
+          They are no longer listed, and callers stop using them. Do this if the service is retired. Registered instances stay.
         </Confirm>
       </div>
     </>

@@ -1,11 +1,12 @@
-/** What the store remembers of instances besides their keys: which have expired, and why each has last failed. */
-import type { ExpiredService } from "../../../core/recipes/registry/expired-service.ts";
+/** What the store remembers of instances besides their keys: which have expired, which services are down, and why each has last failed. */
 import { isQuorateError } from "../../../core/errors.ts";
-import { send } from "../../api.ts";
+import { segmentOf } from "../../../core/recipes/names.ts";
+import { type ApiCall, send } from "../../api.ts";
 import { type Polled, usePoll } from "../poll.ts";
+import type { ServiceRecords } from "./service-health.ts";
 
 /** A record can change without a change of an instance, and only root could watch it. */
-const EXPIRED_EVERY_MS = 2_000;
+const RECORDS_EVERY_MS = 2_000;
 /** The timeline scans the history, so it is read less often. A current failure is in the instance itself. */
 const FAILURES_EVERY_MS = 15_000;
 const EVENTS_MAX = 1_000;
@@ -16,18 +17,22 @@ export interface PastFailure {
   readonly time: number;
 }
 
-/** The services with expired instances that the user may read. */
-export function useExpired(): Polled<readonly ExpiredService[]> {
+/** The expired instances and the outages of the services that the user may read. */
+export function useServiceRecords(): Polled<ServiceRecords> {
   return usePoll(async (signal) => {
     try {
-      return (await send<{ readonly services: readonly ExpiredService[] }>({ method: "GET", path: "/v1/expired-services" }, signal))
-        .services;
+      return await send<ServiceRecords>({ method: "GET", path: "/v1/expired-services" }, signal);
     } catch (error) {
       // During an upgrade, the page may have moved to a member of an earlier release.
-      if (isQuorateError(error) && error.reason === "nothingThere") return [];
+      if (isQuorateError(error) && error.reason === "nothingThere") return { services: [] };
       throw error;
     }
-  }, EXPIRED_EVERY_MS);
+  }, RECORDS_EVERY_MS);
+}
+
+/** The request that removes the expired instances of a service. */
+export function forgetExpired(name: string): ApiCall {
+  return { method: "DELETE", path: `/v1/expired-services/${segmentOf(name)}`, repeatable: true };
 }
 
 interface Timeline {

@@ -1,4 +1,4 @@
-/** One row for each service, the unhealthy ones first. */
+/** One row for each service, first those that are down. */
 import { useState } from "preact/hooks";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
@@ -8,13 +8,24 @@ import { Name } from "../name.tsx";
 import { Paged } from "../paged.tsx";
 import { type Column, Table } from "../table.tsx";
 import { counted } from "../units.ts";
+import { When } from "../when.tsx";
+import { DismissExpired } from "./dismiss-expired.tsx";
 import { mentions } from "./instances.ts";
-import { SERVICE_STATES, type ServiceHealth, type ServiceState } from "./service-health.ts";
+import { SERVICE_STATES, type ServiceHealth, type ServiceState, isDismissible } from "./service-health.ts";
 
-const TONES: Readonly<Record<ServiceState, string>> = { down: "bad", "out of traffic": "warn", degraded: "warn", healthy: "good" };
+const TONES: Readonly<Record<ServiceState, string>> = {
+  down: "bad",
+  unusable: "warn",
+  degraded: "warn",
+  "out of traffic": "warn",
+  expired: "warn",
+  healthy: "good",
+  ended: "",
+};
 const COLUMNS: readonly Column[] = [
   "State",
   "Service",
+  "Since",
   { number: "Passing" },
   { number: "Failing" },
   { number: "Draining" },
@@ -41,6 +52,7 @@ export function ServiceTable({ services }: { readonly services: readonly Service
           const count = services.filter((one) => one.state === state).length;
           return <FilterButton key={state} text={state} count={count} tone={TONES[state]} value={wanted} onInput={setWanted} />;
         })}
+        <DismissExpired names={found.filter(isDismissible).map(({ name }) => name)} />
       </Filter>
       {found.length === 0 && <Nothing>No matches among {counted(services.length, "service")}.</Nothing>}
       {found.length > 0 && (
@@ -58,9 +70,10 @@ export function ServiceTable({ services }: { readonly services: readonly Service
   );
 }
 
-function Row({ of: { name, state, counts, instances } }: { readonly of: ServiceHealth }) {
+function Row({ of: { name, state, since, counts, instances } }: { readonly of: ServiceHealth }) {
   const versions = [...new Set(instances.map(({ version }) => version))].filter((version) => version !== "").toSorted();
   const more = versions.length > VERSIONS_MAX ? ` and ${versions.length - VERSIONS_MAX} more` : "";
+  const tone = state === "down" ? "bad" : "warn";
   return (
     <tr data-service={name} data-state={state}>
       <td>
@@ -71,10 +84,11 @@ function Row({ of: { name, state, counts, instances } }: { readonly of: ServiceH
           <Name text={name} />
         </Link>
       </th>
+      <td>{since !== undefined && <When ms={since} />}</td>
       <Count count={counts.passing} />
-      <Count count={counts.critical + counts.warning} tone={counts.critical > 0 ? "bad" : "warn"} />
+      <Count count={counts.critical + counts.warning} tone={tone} />
       <Count count={counts.draining} />
-      <Count count={counts.expired} tone={state === "down" ? "bad" : "warn"} />
+      <Count count={counts.expired} tone={state === "ended" ? "" : tone} />
       <td>
         <Name text={versions.slice(0, VERSIONS_MAX).join(", ") + more} />
       </td>
