@@ -87,10 +87,11 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const first = await app("create mail --ttl 10d");
     await declareJobs(first);
     const doctor = async () => (await admin("doctor", isNode ? "" : "/ns/mail")).stdout;
-    expect(await doctor()).toContain(`warning ${isNode ? "app mail" : "app"}: one of its tokens expires at `);
+    const warning = `warning ${isNode ? "app mail" : "app"}: a token that is still being sent, last at \\S+,`;
+    expect(await doctor()).toMatch(new RegExp(`${warning} expires at `));
     const second = await app("rotate mail");
     expect(await statuses(first, second)).toEqual([200, 200]);
-    expect(await doctor()).not.toContain("one of its tokens");
+    expect(await doctor()).toMatch(new RegExp(`${warning} is from before the last rotation`));
     const [third, fourth] = [await app("rotate mail --overlap 0s"), await app("rotate mail")];
     expect(await statuses(first, second, third, fourth)).toEqual([401, 401, 200, 200]);
     expect(await problems(fourth)).toEqual(["none", "none"]);
@@ -119,6 +120,20 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(stderr).toContain("Deploy the new one");
     expect(await statuses(first, second)).toEqual([200, 200]);
     expect(await create()).toEqual(second);
+  });
+
+  test("a file's token is replaced if it expires within 30 days, unless the new one would too", async () => {
+    const file = join(tempDir("app"), ".env");
+    const saved = (): Env => parseEnv(readFileSync(file, "utf8"));
+    const create = `create renewed --out ${file}`;
+    await app(`${create} --ttl 29d`);
+    const first = saved();
+    await app(`${create} --ttl 29d`);
+    expect(saved()).toEqual(first);
+    expect((await admin("doctor", "/ns/renewed")).stdout).toMatch(/^warning app.*expires at .*Run quorate app create /m);
+    expect((await admin(`app ${create}`)).stderr).toContain("Deploy the new one");
+    expect(saved()["QUORATE_TOKEN"]).not.toBe(first["QUORATE_TOKEN"]);
+    expect(await statuses(first, saved())).toEqual([200, 200]);
   });
 
   test("a service keeps its grants, and is rotated and revoked on its own", async () => {
@@ -223,8 +238,9 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect((await admin("doctor")).stdout).toContain("warning namespace failing: 1 dead letter");
     const metrics = async () => (await fetch(`${server.url}/metrics`)).text();
     expect(await metrics()).toContain('quorate_dead_letters{namespace="failing"} 1');
+    expect(await metrics()).toContain('quorate_queue_dead_letters{name="mail",namespace="failing"} 1');
     await send(env, "queues/mail/dead", "DELETE");
-    expect(await metrics()).not.toContain("quorate_dead_letters{");
+    expect(await metrics()).not.toContain("dead_letters{");
   });
 
   if (!isNode) return;
@@ -232,9 +248,9 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
   test("an app whose token has ended with its administrator is reported until it has a new one", async () => {
     for (const line of ["user add ann:pw", "user grant-role ann root"]) await admin(line);
     await run(server.url, "app create of-ann --user ann:pw");
-    const advice = /app of-ann: its token was revoked.*quorate app rotate of-ann/;
+    const advice = /app of-ann: its token was revoked.*quorate app create of-ann/;
     expect(await admin("user delete ann")).toMatchObject({ code: 0, stdout: "User ann deleted\n", stderr: expect.stringMatching(advice) });
-    expect(await admin("doctor")).toMatchObject({ code: 1, stdout: expect.stringMatching(advice) });
+    expect((await admin("doctor")).stdout).toMatch(new RegExp(`^warning ${advice.source}`, "m"));
     expect((await admin("namespace list")).stderr).toContain("of-ann: a revoked token");
     await app("create of-ann");
     expect((await admin("doctor")).stdout).not.toContain("of-ann");

@@ -126,7 +126,7 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
     const stdout = expect.stringMatching(/^bad +app blog: its token was revoked/m);
     expect(await at(urls[0]!, "doctor --user root:pw")).toMatchObject({ code: 1, stdout });
     await root("app rotate blog");
-    expect((await root("doctor")).stdout).not.toMatch(/^(bad|warning) .*blog/m);
+    expect(await complaints()).toEqual([expect.stringMatching(/^warning app blog: a request was refused.*Deploy the current token/)]);
   });
 
   test("so is a token that a rotation has replaced, and deleting its administrator names the app", async () => {

@@ -67,11 +67,17 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     server = await start(server.port);
 
     const { code, stdout } = await admin("doctor");
-    expect(stdout).toMatch(/^bad +service orders: down, because its instances have expired: [ab] at 2\S+, [ab] at 2/m);
-    expect(code).toBe(1);
-    expect(await admin("service list")).toMatchObject({ code: 0, stdout: "", stderr: expect.stringMatching(/^orders is down.* a at 2/) });
+    expect(stdout).toMatch(/^warning +service orders: unusable, because its instances have expired: [ab] at 2\S+, [ab] at 2/m);
+    expect(code).toBe(0);
+    expect(await admin("service list")).toMatchObject({
+      code: 0,
+      stdout: "",
+      stderr: expect.stringMatching(/^orders is unusable.* a at 2/),
+    });
     const whole = await admin("doctor", "");
-    expect(whole.stdout).toMatch(isNode ? /^bad +namespace shop: 1 service down/m : /^warning +namespaces: not checked.*shop/m);
+    expect(whole.stdout).toMatch(
+      isNode ? /^warning +namespace shop: 1 service with only expired instances/m : /^warning +namespaces: not checked.*shop/m,
+    );
 
     const other = await createToken("shop --service prices --allow services:prices:register --allow services:ord*:read");
     const stranger = await createToken("shop --service mail --allow services:mail:register");
@@ -97,6 +103,24 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await linesOf(admin("doctor"), /carts/)).toEqual([]);
   });
 
+  test("service remove --expired leaves services with instances alone, and goes on after one that the caller may not change", async () => {
+    for (const name of ["batch", "pr-1", "pr-2", "web"]) await send("PUT", `services/${name}/a?ttl=2s`, { address: "127.0.0.1" });
+    await send("PUT", "services/web/b?ttl=1h", { address: "127.0.0.1", version: "1.4.0" });
+    const expired = async () => (await (await send("GET", "expired-services")).text()).match(/batch|pr-\d|web/g);
+    await expect.poll(expired).toHaveLength(4);
+    const ofCi = await createToken("shop --service ci --allow services:*:read --allow services:pr-*:register");
+    expect(await quorate("service", "remove", "--expired", "--endpoints", `${server.url}/ns/shop`, "--token", ofCi)).toMatchObject({
+      code: 1,
+      stdout: "the expired instances of pr-1 are removed\nthe expired instances of pr-2 are removed\n",
+      stderr: expect.stringMatching(/^batch is not removed: .*services:batch:register/),
+    });
+    expect(await admin("service remove --expired")).toMatchObject({ code: 0 });
+    expect(await expired()).toEqual(["web"]);
+    for (const line of ["service remove", "service remove web --expired"]) expect(await admin(line)).toMatchObject({ code: 128 });
+    expect((await admin("service list web -w table")).stdout).toMatch(/WEIGHT \| VERSION \|\n.*\n.* 1 \| +1\.4\.0 \|\n/);
+    expect((await admin("service list web")).stdout).toBe("b 127.0.0.1 passing\n");
+  });
+
   test("service register attaches a check, so that a program that stops is critical", async () => {
     const port = await freePort();
     const program = createServer((socket) => socket.end("HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n"));
@@ -105,10 +129,12 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const listed = async (): Promise<string> => (await send("GET", "services/db")).text();
     await expect.poll(listed).toContain('"checked":{"status":"passing"');
     program.close();
-    await expect.poll(() => linesOf(admin("doctor"), /^bad +service db: down, because its instances are critical/), POLL).toHaveLength(1);
+    await expect
+      .poll(() => linesOf(admin("doctor"), /^warning +service db: unusable, because its instances are critical/), POLL)
+      .toHaveLength(1);
     expect(await admin("service list db --status passing")).toMatchObject({
       stdout: "",
-      stderr: "db is down, because its instances are critical\n",
+      stderr: "db is unusable, because its instances are critical\n",
     });
   });
 
@@ -145,6 +171,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
   test.each([
     "service list",
     "service remove orders a",
+    "service remove --expired",
     "service maintenance orders a",
     "timeline orders",
     "config get settings",
@@ -169,15 +196,16 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await linesOf(admin("doctor"), /^ok +service mail.*from before the rotation end at 2/)).toHaveLength(1);
   });
 
-  test("a token that has expired is logged, and fails doctor", async () => {
+  test("a token that was refused once after its expiry is logged, and is a warning", async () => {
     const brief = await createToken("shop --service brief --allow kv:a:read --ttl 2s");
     await expect.poll(async () => (await send("GET", "kv/a", undefined, brief)).status).toBe(401);
-    // The log is checked once a minute, and at the start.
+    // The log is checked once a minute, and after the first token since the start.
     await server.kill("SIGKILL");
     server = await start(server.port);
+    await send("GET", "kv/a", undefined, brief);
     const { code, stdout } = await admin("doctor");
-    expect(stdout).toMatch(/^bad +service brief.*one of its tokens expired/m);
-    expect(code).toBe(1);
-    await expect.poll(() => server.output()).toMatch(/the token of an app has expired/);
+    expect(stdout).toMatch(/^warning +service brief.*a request was refused.*its token expired/m);
+    expect(code).toBe(0);
+    await expect.poll(() => server.output()).toMatch(/the token of an app has ended/);
   });
 });

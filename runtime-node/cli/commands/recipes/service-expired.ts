@@ -1,45 +1,120 @@
-/** What the commands for services say about instances that have expired, and how they remove them. */
-import { downText, expiredText } from "../../../../client/diagnosis/incident.ts";
-import { type ExpiredService, downCauseOf } from "../../../../core/recipes/registry/expired-service.ts";
+/** What the commands for services say about outages and expired instances, and how they remove the latter. */
+import { type DownService, downText, expiredText } from "../../../../client/diagnosis/incident.ts";
+import { listAllServices } from "../../../../client/operations/listings.ts";
+import { utf8Encode } from "../../../../core/bytes/utf8.ts";
+import { type ExpiredService, downCauseOf, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
 import type { Catalogue } from "../../../../core/discovery/instances.ts";
-import { isQuorateError } from "../../../../core/errors.ts";
+import { isQuorateError, isReason } from "../../../../core/errors.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
 import { printError } from "../../../visible-text.ts";
+import type { Run } from "../../client-command.ts";
 import type { Cluster } from "../../connection/cluster.ts";
+import { CommandError, NotFoundError } from "../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 
 const PATH = "/v1/expired-services";
 
+/** The response of `GET /v1/expired-services`. Releases before 0.9 know nothing of callers, and omit the optional fields. */
+export interface ServiceRecords {
+  readonly services: readonly ExpiredService[];
+  readonly outages?: readonly Pick<DownService, "service" | "since" | "cause">[];
+  readonly time?: number;
+}
+
 /**
- * Reads the services that have expired instances.
- * @param name undefined: all that the caller may read
- * @returns undefined for etcd or an earlier release, which do not record them
+ * Reads the records of the services that the caller may read.
+ * @returns undefined for etcd or an earlier release, which have none
  */
-export async function readExpired(cluster: Cluster, name: string | undefined): Promise<readonly ExpiredService[] | undefined> {
+export async function readRecords(cluster: Cluster): Promise<ServiceRecords | undefined> {
   if (!(await cluster.servesV1())) return undefined;
   try {
-    const { services } = await cluster.v1<{ readonly services: readonly ExpiredService[] }>("GET", PATH);
-    return services.filter(({ service }) => (name ?? service) === service);
+    return await cluster.v1<ServiceRecords>("GET", PATH);
   } catch (error) {
     if (isQuorateError(error) && error.reason === "nothingThere") return undefined;
     throw error;
   }
 }
 
-/** Forgets the expired instances of a service, or one of them. */
-export async function forgetExpired(cluster: Cluster, name: string, id: string | undefined): Promise<void> {
+async function forget(cluster: Cluster, name: string, id?: string): Promise<void> {
   await cluster.v1("DELETE", `${PATH}/${segmentOf(name)}${id === undefined ? "" : `?id=${encodeURIComponent(id)}`}`);
 }
 
-/** Names the services that are down or have expired instances. It writes to standard error, because scripts read the rows of a list. */
-export function printProblems(registered: Catalogue, expired: readonly ExpiredService[]): void {
-  const records = new Map(expired.map((record) => [record.service, record]));
-  for (const name of new Set([...records.keys(), ...registered.keys()])) {
-    const { down = false, instances = [], omitted = 0 } = records.get(name) ?? {};
-    const cause = downCauseOf(registered.get(name) ?? [], down ? instances : []);
-    const lost = { expired: instances.map((one) => ({ ...one, id: lineOf(one.id) })), omitted };
-    if (cause !== undefined) printError(`${lineOf(name)} is ${downText({ ...lost, cause, ...(!down && { expired: [] }) })}`);
-    if (instances.length > 0 && (cause === undefined || !down))
-      printError(`${lineOf(name)} has instances that have expired: ${expiredText(lost)}`);
-  }
+const removedText = (name: string): string => `the expired instances of ${lineOf(name)} are removed\n`;
+
+/** @param id undefined: all expired instances of the service */
+export async function removeExpired({ cluster, print }: Run, name: string, id: string | undefined): Promise<void> {
+  const shownName = lineOf(id === undefined ? name : `${name}/${id}`);
+  const records = await readRecords(cluster);
+  const found = records?.services.find(({ service }) => service === name);
+  if (id !== undefined && found?.instances.some((one) => one.id === id) !== true) throw new NotFoundError(`${shownName} is not registered`);
+  if (records === undefined)
+    throw new CommandError("this server does not record expired instances. To remove one that is registered, add its ID");
+  if (found === undefined) throw new NotFoundError(`${shownName} has no expired instances. To remove one that is registered, add its ID`);
+  await forget(cluster, name, id);
+  print.write(utf8Encode(id === undefined ? removedText(name) : `${shownName} is removed\n`));
 }
+
+/** Removes the services of which only expired instances are left. One that is down stays, because its callers may still be using these. */
+export async function removeAllExpired({ cluster, print, hintAtNamespaces }: Run): Promise<void> {
+  const records = await readRecords(cluster);
+  if (records === undefined) throw new NotFoundError("this server does not record expired instances");
+  const { services, outages } = records;
+  if (outages === undefined)
+    throw new CommandError("this server cannot tell which services callers ask for. Upgrade it, or remove each service by its name");
+  const { services: registered } = await listAllServices(cluster.client());
+  const expired = services.map(({ service }) => service).filter((name) => !registered.has(name));
+  const down = new Set(outages.map(({ service }) => service));
+  if (expired.length === 0) {
+    printError("No service has only expired instances");
+    hintAtNamespaces();
+  }
+  let refused = 0;
+  for (const name of expired) {
+    if (down.has(name)) {
+      printError(`${lineOf(name)} is kept, because callers ask for it`);
+      continue;
+    }
+    try {
+      await forget(cluster, name);
+      print.write(utf8Encode(removedText(name)));
+    } catch (error) {
+      // Permissions differ between services. Any other error would be repeated for each.
+      if (!isReason(error, "permissionDenied")) throw error;
+      printError(`${lineOf(name)} is not removed: ${error.message}`);
+      refused++;
+    }
+  }
+  if (refused > 0) throw new CommandError(`you may not remove ${refused} of the expired services`);
+}
+
+/**
+ * Describes the services that cannot take requests or have lost instances, first those that are down.
+ * @param name describe only this service, and also those of its expired instances that are no problem
+ */
+export function problemLines(registered: Catalogue, { services, outages, time = 0 }: ServiceRecords, name?: string): string[] {
+  const records = new Map(services.map((record) => [record.service, record]));
+  const down = new Map(outages?.map((outage) => [outage.service, outage]));
+  const names = name === undefined ? new Set([...down.keys(), ...records.keys(), ...registered.keys()]) : [name];
+  return [...names].flatMap((service) => {
+    const [record, outage] = [records.get(service), down.get(service)];
+    const all = record?.instances ?? [];
+    // Without the time of the store, every expiry counts as recent.
+    const recent = recentLosses(all, time);
+    const mentioned = name === undefined && outage === undefined ? recent : all;
+    const omitted = mentioned.length === all.length ? (record?.omitted ?? 0) : 0;
+    const lost = { expired: mentioned.map((one) => ({ ...one, id: lineOf(one.id) })), omitted };
+    const cause = outage?.cause ?? downCauseOf(registered.get(service) ?? [], record?.down === true ? recent : []);
+    const isLossTheCause = cause !== undefined && record?.down === true;
+    const lines: string[] = [];
+    if (cause !== undefined) {
+      const asked = outages && outage !== undefined;
+      const state = downText({ asked, cause, ...lost, ...(!isLossTheCause && { expired: [] }) });
+      lines.push(`${lineOf(service)} is ${state}${outage === undefined ? "" : callersText(outage.since)}`);
+    }
+    if (mentioned.length > 0 && !isLossTheCause) lines.push(`${lineOf(service)} has instances that have expired: ${expiredText(lost)}`);
+    return lines;
+  });
+}
+
+const callersText = (since: number | undefined): string =>
+  `. Callers ask for it${since === undefined ? "" : `, and it has had no usable instance since ${new Date(since).toISOString()}`}`;

@@ -19,15 +19,16 @@ import {
   servicePrefix,
   watchServices,
 } from "../../../../core/recipes/registry/services.ts";
-import { type Run, newCommand, onCluster, wholeOf } from "../../client-command.ts";
+import { printError } from "../../../visible-text.ts";
+import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../connection/outage-log.ts";
-import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
 import { type CheckFlags, checkOf, warnIfUnchecked, withCheckFlags } from "./service-check.ts";
-import { forgetExpired, printProblems, readExpired } from "./service-expired.ts";
+import { problemLines, readRecords, removeAllExpired, removeExpired } from "./service-expired.ts";
 import { maintenance, printMarks } from "./service-maintenance.ts";
 
 export function command(): Command {
@@ -39,6 +40,7 @@ export function command(): Command {
     "service maintenance web web-1   # out of traffic, until --off",
     "service remove web web-1",
     "service remove web   # a retired service whose instances have expired",
+    "service remove --expired   # all such services that nobody asks for",
   ]);
   for (const part of [register(), list(), watch(), maintenance(), remove()]) group.addCommand(part);
   return group;
@@ -119,21 +121,28 @@ const REMOVE_NOTES = `
 This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again.
 To take a running instance out of traffic, use "quorate service maintenance".
 
-A service whose instances have all expired is reported as down until it returns, or until you remove them.`;
+A service whose instances have all expired stays listed in the console until it returns, or until you remove them. Callers that have kept
+using these instances then stop.
+
+--expired does this for every service that has no registered instance, except those that callers ask for. It names the services that you may
+not change, and then exits with 1.`;
 
 function remove(): Command {
   const command = newCommand("remove", "remove an instance, such as an old deployment, or the expired instances of a service")
-    .argument("<name>", "name of the service")
-    .argument("[id]", "ID of the instance (default: all that have expired)");
+    .argument("[name]", "name of the service")
+    .argument("[id]", "ID of the instance (default: all that have expired)")
+    .option("--expired", "remove all services that have only expired instances and no callers");
   command.withNotes(REMOVE_NOTES);
-  return onCluster(command, async (run, [name, id]) => {
-    const prefix = servicePrefix(name!);
-    if (id === undefined) return removeExpired(run, name!, undefined);
+  return onCluster<{ readonly expired?: boolean }>(command, async (run, [name, id], { expired = false }) => {
+    if (expired === (name !== undefined)) throw new CommandError("give either the name of a service or --expired", EXIT.usage);
+    if (name === undefined) return removeAllExpired(run);
+    const prefix = servicePrefix(name);
+    if (id === undefined) return removeExpired(run, name, undefined);
     const { cluster, print } = run;
     const client = cluster.client();
     const target = { prefix, id };
     const { kv } = await readEntryKey(client, target);
-    if (kv === undefined) return removeExpired(run, name!, id);
+    if (kv === undefined) return removeExpired(run, name, id);
     // An instance that was written as a plain key may share its lease with other keys, so that lease must not be revoked.
     const isPlainKey = entryIn(target.prefix, kv)?.value["owner"] === undefined;
     if (isPlainKey) await commit(client, txnOf([modifiedAt(kv.key, kv.modRevision)], [deleteOp(oneKey(kv.key))]));
@@ -143,19 +152,6 @@ function remove(): Command {
     print.write(`${name}/${id} is removed\n`);
     process.stderr.write('If its process is running, it registers again. To keep it out of traffic, use "quorate service maintenance"\n');
   });
-}
-
-/** @param id undefined: all expired instances of the service */
-async function removeExpired({ cluster, print }: Run, name: string, id: string | undefined): Promise<void> {
-  const shownName = lineOf(id === undefined ? name : `${name}/${id}`);
-  const expired = await readExpired(cluster, name);
-  const [found] = expired ?? [];
-  if (id !== undefined && found?.instances.some((one) => one.id === id) !== true) throw new NotFoundError(`${shownName} is not registered`);
-  if (expired === undefined)
-    throw new CommandError("this server does not record expired instances. To remove one that is registered, add its ID");
-  if (found === undefined) throw new NotFoundError(`${shownName} has no expired instances. To remove one that is registered, add its ID`);
-  await forgetExpired(cluster, name, id);
-  print.write(utf8Encode(id === undefined ? `the expired instances of ${shownName} are removed\n` : `${shownName} is removed\n`));
 }
 
 interface FilterFlags {
@@ -177,7 +173,7 @@ const withFilter = (command: Command): Command =>
     .option("--tag <TEXT>", "only instances with this tag")
     .option("--zone <TEXT>", "only instances in this zone");
 
-const HEADS = ["ID", "ADDRESS", "STATUS", "TAGS", "WEIGHT"];
+const HEADS = ["ID", "ADDRESS", "STATUS", "TAGS", "WEIGHT", "VERSION"];
 
 const rowOf = (one: Instance): readonly string[] => [
   lineOf(one.id),
@@ -185,6 +181,7 @@ const rowOf = (one: Instance): readonly string[] => [
   one.status,
   one.tags.join(","),
   String(one.weight),
+  one.version ? lineOf(one.version) : "",
 ];
 
 /** @param columns how many of them the format `simple` has */
@@ -206,10 +203,17 @@ function shownByService(services: Catalogue): Shown {
   };
 }
 
+const LIST_NOTES = `
+With -w table, the list also has the tags, weight and version of each instance.
+
+Standard error names the services without a usable instance. Such a service is down if callers keep asking for it, and a loop that lists it by
+its name is a caller too. Instances that expired over an hour ago, or whose end was expected, are only mentioned if you give the name.`;
+
 function list(): Command {
   const command = withFilter(
     newCommand("list", "list the instances of a service, or of all").argument("[name]", "name of the service (default: all services)"),
   );
+  command.withNotes(LIST_NOTES);
   return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
     const client = cluster.client();
     const filter = filterOf(flags);
@@ -221,7 +225,8 @@ function list(): Command {
       name === undefined ? shownByService(new Map(matching.filter(([, instances]) => instances.length > 0))) : shown(matching[0]![1]),
     );
     await printMarks(client, name, name === undefined ? all.keys() : []);
-    printProblems(all, (await readExpired(cluster, name)) ?? []);
+    // On standard error, because scripts read the rows.
+    for (const line of problemLines(all, (await readRecords(cluster)) ?? { services: [] }, name)) printError(line);
   });
 }
 
