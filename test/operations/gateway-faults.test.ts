@@ -1,217 +1,147 @@
 /**
  * Breaks the system of docs/getting-started/gateway.md in each way that makes its users' requests fail. Either `doctor` names the cause and
- * a shipped alert fires on the member's metrics, or the troubleshooting page says why the store cannot see it.
+ * a shipped alert fires on the member's metrics, or the troubleshooting page says why the store cannot see it. ordinary-week.test.ts has the
+ * events that must raise no alarm.
+ *
+ * An outage takes 20 s of requests. Each fault therefore has an app of its own, and all begin before the first test.
  */
-import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { parseEnv } from "node:util";
-import { serve } from "@hono/node-server";
-import { Hono } from "hono";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { z } from "zod";
-import { type FullClient, connectAll } from "../../client/all.ts";
-import { config } from "../../quorate-client/hono/config.ts";
-import { firingAlerts, hasPromtool } from "../helpers/firing-alerts.ts";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { attenuate } from "../../core/tokens/scoped-token.ts";
+import { type Alert, hasPromtool } from "../helpers/firing-alerts.ts";
 import { freePort } from "../helpers/free-port.ts";
-import { quorate } from "../helpers/namespace-lab.ts";
-import type { CommandResult } from "../helpers/run-command.ts";
 import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
+import { MEMBER_FLAGS, OUTAGES, alertOf, lineOf, untilReported } from "./gateway-outages.ts";
+import { AS_ROOT, App, POLL, Route, type Site, alertsOf, keepCalling, untilListed } from "./gateway-system.ts";
 
 const MANUAL = readFileSync(join(PROJECT_ROOT, "docs", "operations", "troubleshooting.md"), "utf8");
-const GRANTS = {
-  gateway: "--allow services:*:read --allow config:gateway:read",
-  orders: "--allow services:orders:register",
-  prices: "--allow services:prices:register",
-};
-/** The other findings and alerts depend on this machine. */
-const COMPLAINT = /^(bad|warning) +(?!open files|disk|clock).*/gm;
-const OF_MACHINE = /Slow|EventLoop|FilesLow/;
-const Settings = z.object({ greeting: z.string().min(1).default("hello") });
-
-let store: ServerProcess;
-let apps = 0;
-
-/** One deployment of the guide, in an app of its own. */
-class Shop {
-  readonly name = `shop${++apps}`;
-  readonly url = `${store.url}/ns/${this.name}`;
-  readonly tokens = { gateway: "", orders: "", prices: "" };
-  /** The status with which the programs respond. */
-  readonly statuses = { orders: 200, prices: 200 };
-  #port = 0;
-
-  admin(line: string, url = this.url, user = "root"): Promise<CommandResult> {
-    return quorate(...line.split(" "), "--endpoints", url, "--user", `${user}:pw`);
-  }
-
-  async issue(service: keyof typeof GRANTS, flags: string, user = "root"): Promise<void> {
-    const { stdout, stderr } = await this.admin(`app ${flags.replace(" ", ` ${this.name} --service ${service} `)}`, store.url, user);
-    expect(stdout, stderr).toContain("QUORATE_TOKEN");
-    this.tokens[service] = parseEnv(stdout)["QUORATE_TOKEN"]!;
-  }
-
-  client(service: keyof typeof GRANTS): FullClient {
-    // With a `fetch` of its own, a client shares no cached list with earlier ones.
-    return connectAll({ url: this.url, token: this.tokens[service], retry: { attempts: 1 }, fetch: (url, init) => fetch(url, init) });
-  }
-
-  async deploy(): Promise<void> {
-    const respond = ({ url }: Request): Response =>
-      new Response("", { status: this.statuses[url.includes("prices") ? "prices" : "orders"] });
-    const server = serve({ fetch: respond, hostname: "127.0.0.1", port: 0 });
-    onTestFinished(() => void server.close());
-    await once(server, "listening");
-    this.#port = (server.address() as AddressInfo).port;
-    for (const service of ["gateway", "orders", "prices"] as const) await this.issue(service, `create ${GRANTS[service]}`);
-    await this.announceOrders("first");
-    const check = { url: "/prices", interval: "1s", renews: true } as const;
-    await this.client("prices").services.announce("prices", "main", { url: `http://127.0.0.1:${this.#port}`, check });
-  }
-
-  /** The store cannot tell this from a server that sends heartbeats, and a short TTL from one that has crashed. */
-  async announceOrders(id: string, { ttl = "1h", ...info }: { ttl?: "1h" | "2s"; weight?: number; port?: number } = {}): Promise<void> {
-    await this.client("orders").services.announce("orders", id, { address: "127.0.0.1", port: this.#port, ...info }, { ttl });
-  }
-
-  /** Whether a new process of the gateway serves all its routes. A running one would hide some faults for a while. */
-  async works(): Promise<boolean> {
-    const q = this.client("gateway");
-    const app = new Hono().get("/", config(q, "gateway", Settings), (c) => c.text(c.var.config.greeting));
-    for (const name of ["orders", "prices"]) app.all(`/${name}/*`, (c) => q.services.fetch(name, { gateway: true })(c.req.raw));
-    app.onError((_, c) => c.text("", 500));
-    const responses = await Promise.all(["/", "/orders", "/prices"].map(async (path) => app.request(path)));
-    return responses.every(({ ok }) => ok);
-  }
-
-  async complaints(): Promise<string[]> {
-    return (await this.admin("doctor")).stdout.match(COMPLAINT) ?? [];
-  }
-
-  /** The alerts that fire on the metrics of the member and of this app. */
-  async alerts(): Promise<string[]> {
-    const page = await fetch(`${store.url}/metrics`).then(
-      (response) => response.text(),
-      () => undefined,
-    );
-    const own = page?.replaceAll(new RegExp(`^.*namespace="shop(?!${apps}").*$`, "gm"), "");
-    return (await firingAlerts(own)).filter((name) => !OF_MACHINE.test(name));
-  }
-}
-
-type Fault = readonly [name: string, cause: (shop: Shop) => Promise<unknown>];
-
-const SEEN: readonly (readonly [...Fault, finding: RegExp, alert: string])[] = [
-  [
-    "all servers have crashed",
-    async (shop) => shop.announceOrders("first", { ttl: "2s", port: await freePort() }),
-    /^bad +service orders: down, because its instances have expired: first at/,
-    "QuorateServiceDown",
-  ],
-  [
-    "the function fails its check",
-    async (shop) => (shop.statuses.prices = 500),
-    /^bad +service prices: down, because its instances are critical/,
-    "QuorateServiceDown",
-  ],
-  [
-    "all servers are in maintenance",
-    (shop) => shop.admin("service maintenance orders first"),
-    /^warning +service orders: out of traffic/,
-    "QuorateServiceOutOfTraffic",
-  ],
-  [
-    "all servers have weight 0",
-    (shop) => shop.announceOrders("first", { weight: 0 }),
-    /^warning +service orders: out of traffic/,
-    "QuorateServiceOutOfTraffic",
-  ],
-  [
-    "the gateway's token has expired",
-    (shop) => shop.issue("gateway", "rotate --ttl 2s"),
-    /^bad +service gateway of app \w+: one of its tokens expired/,
-    "QuorateAppTokenExpiring",
-  ],
-  [
-    "the gateway's token was revoked with those of its issuer",
-    async (shop) => {
-      for (const line of ["user add ann:pw", "user grant-role ann root"]) await shop.admin(line, store.url);
-      await shop.issue("gateway", "rotate --overlap 0s", "ann");
-      await shop.admin("user delete ann", store.url);
-    },
-    /^bad +service gateway of app \w+: its token was revoked/,
-    "QuorateAppTokenExpiring",
-  ],
-];
 
 /** By the first cell of their row in the manual. */
-const UNSEEN: readonly Fault[] = [
-  ["An instance without a check responds with errors", async (shop) => (shop.statuses.orders = 500)],
-  ["The gateway cannot reach the registered address", async (shop) => shop.announceOrders("first", { port: await freePort() })],
-  ["The service was removed, or never registered here", (shop) => shop.admin("service remove orders first")],
+const UNSEEN: readonly (readonly [row: string, service: string, cause: (route: Route) => Promise<unknown>])[] = [
+  ["An instance without a check responds with errors", "failing", async (route) => (route.status = 500)],
+  ["The gateway cannot reach the registered address", "unreachable", async (route) => route.register("first", { port: await freePort() })],
   [
-    "The gateway's token was replaced or revoked",
-    async (shop) => {
-      const { gateway } = shop.tokens;
-      await shop.issue("gateway", "rotate --overlap 0s");
-      shop.tokens.gateway = gateway;
-    },
+    "The gateway's token lacks a grant",
+    "forbidden",
+    async (route) => route.startGateway(await attenuate(route.app.token, { allow: ["services:other:register"] })),
   ],
-  ["The gateway's token lacks a grant", async (shop) => (shop.tokens.gateway = shop.tokens.orders)],
 ];
 
-async function deployed(): Promise<Shop> {
-  const shop = new Shop();
-  await shop.deploy();
-  expect(await shop.works()).toBe(true);
-  return shop;
+const programs = new AbortController();
+/** By the name of their service, which is also that of their app. */
+const routes = new Map<string, Route>();
+let store: ServerProcess;
+let site: Site;
+
+async function deploy(name: string): Promise<Route> {
+  routes.set(name, await Route.deploy(await App.create(site, name), name));
+  return routes.get(name)!;
 }
 
-const untilBroken = (shop: Shop): Promise<void> => expect.poll(() => shop.works(), { interval: 250 }).toBe(false);
+const readPage = async (): Promise<string> => (await fetch(`${store.url}/metrics`)).text();
+
+/** The alerts that fire on the metrics of the member and of one app. */
+async function alertsIn({ name }: App, minutes?: number): Promise<Alert[]> {
+  return alertsOf([(await readPage()).replaceAll(new RegExp(`^.*namespace="(?!${name}").*$`, "gm"), "")], minutes);
+}
 
 describe.skipIf(!hasPromtool)("the gateway guide's system (skipped without promtool)", () => {
   beforeAll(async () => {
-    const flags = ["--namespaces", "*", "--service-check-hosts", "127.0.0.1"];
-    store = await startQuorate({ flags, env: { ETCD_ROOT_PASSWORD: "pw" }, waitReady: false });
+    store = await startQuorate({ flags: MEMBER_FLAGS, env: { ETCD_ROOT_PASSWORD: "pw" }, waitReady: false });
     await untilTrue(() => store.output().includes("ready to serve"), { what: () => store.output() });
+    site = { url: store.url, login: AS_ROOT, signal: programs.signal };
+    // These come first, so that they have lasted longer than any outage that is reported.
+    for (const [, service, cause] of UNSEEN) {
+      const route = await deploy(service);
+      route.startGateway();
+      await cause(route);
+    }
+    const q = (await deploy("mistyped")).app.client();
+    void keepCalling(() => q.services.list("odrers"), programs.signal);
+    for (const { service, cause } of OUTAGES) await cause(await deploy(service));
   });
-  afterAll(() => store.stop());
-
-  test("a normal deployment raises no finding and no alert, even if an old server has to be killed", async () => {
-    const shop = await deployed();
-    await shop.issue("orders", "rotate --overlap 1h");
-    const second = await shop.client("orders").services.register("orders", "second", { address: "127.0.0.1" });
-    await shop.announceOrders("third");
-    await second.drain("10ms");
-    await shop.announceOrders("first", { ttl: "2s" });
-    await expect.poll(async () => (await shop.admin("service list")).stderr).toContain("first at");
-    expect([await shop.works(), await shop.complaints(), await shop.alerts()]).toEqual([true, [], []]);
-  });
-
-  test.each(SEEN)("%s: doctor names it, and an alert fires", async (_, cause, finding, alert) => {
-    const shop = await deployed();
-    await cause(shop);
-    await untilBroken(shop);
-    await expect.poll(() => shop.complaints(), { interval: 250 }).toContainEqual(expect.stringMatching(finding));
-    expect(await shop.alerts()).toEqual([alert]);
+  afterAll(async () => {
+    programs.abort();
+    await store.stop();
   });
 
-  test.each(UNSEEN)("%s: the manual says why the store cannot see it", async (row, cause) => {
-    const shop = await deployed();
-    await cause(shop);
-    await untilBroken(shop);
-    expect([await shop.complaints(), await shop.alerts()]).toEqual([[], []]);
-    expect(MANUAL).toContain(`| ${row} `);
+  test("a rotation has missed the gateway: doctor and an alert warn before its token ends, whatever advice the operator follows", async () => {
+    const route = await deploy("missed");
+    const { app, gateway } = route;
+    const warnings = async (): Promise<object> => ({
+      ...(await app.doctor()),
+      alerts: (await alertsIn(app, 65)).map(({ alertname, user }) => `${alertname} ${user}`),
+    });
+    route.startGateway(await route.issueGatewayToken("create", "--ttl 20d"));
+    expect(await route.works()).toBe(true);
+    const expiring = {
+      code: 0,
+      complaints: [
+        expect.stringMatching(`still being sent, last at \\S+, expires at .*Run quorate app create missed --service ${gateway}`),
+      ],
+      alerts: [`QuorateAppTokenExpiresSoon app.${gateway}`],
+    };
+    expect(await warnings()).toEqual(expiring);
+    await route.issueGatewayToken("create");
+    expect(await warnings()).toEqual(expiring);
+
+    await route.issueGatewayToken("rotate", "--overlap 3h");
+    expect(await warnings()).toEqual({
+      code: 0,
+      complaints: [expect.stringMatching(/still being sent, last at \S+, is from before the last rotation, and ends at/)],
+      alerts: [`QuorateAppTokenExpiresSoon app.${gateway}`, `QuorateAppTokenExpiring app.${gateway}`],
+    });
+  });
+
+  describe("after 20 s", () => {
+    let alerts: Alert[];
+    const alertsOfApp = ({ name }: App): Alert[] => alerts.filter(({ namespace = name }) => namespace === name);
+
+    beforeAll(async () => {
+      for (const outage of OUTAGES) await untilReported(outage, routes.get(outage.service)!);
+      // A token that was revoked with its issuer's is in the report from its first refusal on.
+      await untilListed(async () => (await readPage()).match(/(?<=use="failing",user="app\.)\w+/g) ?? [], "orphaned");
+      alerts = await alertsOf([await readPage()]);
+    });
+
+    test.each(OUTAGES.map((outage) => [outage.title, outage] as const))("%s: doctor names it, and an alert fires", async (_, outage) => {
+      const route = routes.get(outage.service)!;
+      const line = expect.stringMatching(lineOf(outage, route));
+      expect(await route.works()).toBe(false);
+      expect(await route.app.incident()).toMatchObject({ state: "bad", summary: expect.stringMatching(/is down|is being refused/) });
+      expect(await route.app.doctor()).toEqual({ code: 1, complaints: expect.arrayContaining([line]) });
+      expect(alertsOfApp(route.app)).toEqual([alertOf(outage, route)]);
+    });
+
+    test.each(UNSEEN)("%s: the manual says why the store cannot see it", async (row, service) => {
+      const route = routes.get(service)!;
+      expect(await route.works()).toBe(false);
+      expect([await route.app.doctor(), alertsOfApp(route.app)]).toEqual([{ code: 0, complaints: [] }, []]);
+      expect(MANUAL).toContain(`| ${row} `);
+    });
+  });
+
+  test("callers ask for a name that no service has had: doctor warns, and the name gets into no metric", async () => {
+    const { app } = routes.get("mistyped")!;
+    await expect.poll(() => app.incident(), POLL).toMatchObject({ unknownServices: { first: ["odrers"] } });
+    expect(await app.doctor()).toEqual({ code: 0, complaints: [expect.stringMatching(/^warning unknown services: .* odrers,/)] });
+    expect(await readPage()).not.toContain("odrers");
+  });
+
+  test("an outage ends with the first usable instance", async () => {
+    const route = routes.get("restarted")!;
+    await route.register("second");
+    expect([await route.works(), await route.app.doctor(), await alertsIn(route.app)]).toEqual([true, { code: 0, complaints: [] }, []]);
   });
 
   test("the store is down: doctor names it, and an alert fires", async () => {
-    const shop = await deployed();
+    const route = routes.get("restarted")!;
     await store.kill("SIGKILL");
-    await untilBroken(shop);
-    expect(await shop.complaints()).toContainEqual(expect.stringContaining(store.url));
-    expect(await shop.alerts()).toContain("QuorateMajorityDown");
+    expect(await route.works()).toBe(false);
+    expect((await route.app.doctor()).complaints).toContainEqual(expect.stringContaining(store.url));
+    expect(await alertsOf([undefined])).toContainEqual(expect.objectContaining({ alertname: "QuorateMajorityDown" }));
   });
 });

@@ -210,72 +210,163 @@ tests:
               summary: Most attempts to push messages fail
               description: Messages wait for their retries. GET /v1/targets shows the last error of each target.
               runbook: A job has stopped or keeps failing
-  - name: a stopped schedule raises one alert, however many members report it
+  - name: each stopped schedule raises one alert, however many members report it
     interval: 1m
     input_series:
-      - { series: 'quorate_job_problems{job="quorate",instance="a",kind="schedule"}', values: "0x10" }
-      - { series: 'quorate_job_problems{job="quorate",instance="a",kind="schedule",namespace="shop"}', values: "1x10" }
-      - { series: 'quorate_job_problems{job="quorate",instance="b",kind="schedule",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_job_failing{job="quorate",instance="a",kind="schedule",name="nightly",namespace="shop"}', values: "1x20" }
+      - { series: 'quorate_job_failing{job="quorate",instance="b",kind="schedule",name="nightly",namespace="shop"}', values: "1x20" }
+      - { series: 'quorate_job_failing{job="quorate",instance="a",kind="schedule",name="hourly",namespace="shop"}', values: "_x10 1x10" }
     alert_rule_test:
       - eval_time: 6m
         alertname: QuorateJobProblem
         exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, kind: schedule, namespace: shop }
+          - &nightly
+            exp_labels: { severity: warning, job: quorate, kind: schedule, name: nightly, namespace: shop }
             exp_annotations:
-              summary: A schedule has stopped or keeps failing
-              description: Run quorate doctor for its name and the cause.
+              summary: The schedule nightly in shop has stopped or keeps failing
+              description: Run quorate doctor for the cause.
               runbook: A job has stopped or keeps failing
-  - name: dead letters raise one alert at once, until they are gone
+      - eval_time: 16m
+        alertname: QuorateJobProblem
+        exp_alerts:
+          - *nightly
+          - exp_labels: { severity: warning, job: quorate, kind: schedule, name: hourly, namespace: shop }
+            exp_annotations:
+              summary: The schedule hourly in shop has stopped or keeps failing
+              description: Run quorate doctor for the cause.
+              runbook: A job has stopped or keeps failing
+  - name: the dead letters of each queue raise one alert at once, until they are gone
     interval: 1m
     input_series:
-      - { series: 'quorate_dead_letters{job="quorate",instance="a"}', values: "0x5" }
-      - { series: 'quorate_dead_letters{job="quorate",instance="a",namespace="shop"}', values: "_ 5 5 stale" }
-      - { series: 'quorate_dead_letters{job="quorate",instance="b",namespace="shop"}', values: "_ 5 5 stale" }
+      - { series: 'quorate_queue_dead_letters{job="quorate",instance="a",name="mail",namespace="shop"}', values: "_ 5 5 stale" }
+      - { series: 'quorate_queue_dead_letters{job="quorate",instance="b",name="mail",namespace="shop"}', values: "_ 5 5 stale" }
+      - { series: 'quorate_queue_dead_letters{job="quorate",instance="a",name="bills",namespace="shop"}', values: "_ 1 1 stale" }
     alert_rule_test:
       - eval_time: 1m
         alertname: QuorateDeadLetters
         exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+          - exp_labels: { severity: warning, job: quorate, name: mail, namespace: shop }
             exp_annotations:
-              summary: "Dead letters: 5"
+              summary: "Dead letters of the queue mail in shop: 5"
+              description: They are not delivered again until you retry them. The console's overview leads to their errors.
+              runbook: A job has stopped or keeps failing
+          - exp_labels: { severity: warning, job: quorate, name: bills, namespace: shop }
+            exp_annotations:
+              summary: "Dead letters of the queue bills in shop: 1"
               description: They are not delivered again until you retry them. The console's overview leads to their errors.
               runbook: A job has stopped or keeps failing
       - { eval_time: 4m, alertname: QuorateDeadLetters, exp_alerts: [] }
-  - name: a service that is down raises one alert after a minute, whichever the cause is
+  - name: each service that is down raises one alert after a minute, also if its callers move to another member
     interval: 1m
     input_series:
-      - { series: 'quorate_services_down{job="quorate",instance="a",cause="expired"}', values: "0x6" }
-      - { series: 'quorate_services_down{job="quorate",instance="a",cause="critical",namespace="shop"}', values: "_ 1 stale" }
-      - { series: 'quorate_services_down{job="quorate",instance="a",cause="expired",namespace="shop"}', values: "_ _ 1 1 stale" }
-      - { series: 'quorate_services_down{job="quorate",instance="b",cause="expired",namespace="shop"}', values: "_ _ 1 1 stale" }
-      - { series: 'quorate_services_down{job="quorate",instance="a",cause="draining",namespace="blog"}', values: "_ 1 1 1 stale" }
+      - { series: 'quorate_service_outage{job="quorate",instance="a",name="prices",namespace="shop"}', values: "_ 1 1 stale" }
+      - { series: 'quorate_service_outage{job="quorate",instance="b",name="prices",namespace="shop"}', values: "_x3 1x6 stale" }
+      - {
+          series: 'quorate_service_outage{job="quorate",instance="a",name="orders",namespace="prod",exported_namespace="shop"}',
+          values: "_x6 1x3 stale",
+        }
     alert_rule_test:
       - { eval_time: 1m, alertname: QuorateServiceDown, exp_alerts: [] }
-      - eval_time: 2m
+      - eval_time: 3m
         alertname: QuorateServiceDown
         exp_alerts:
-          - exp_labels: { severity: critical, job: quorate, namespace: shop }
+          - &prices
+            exp_labels: { severity: critical, job: quorate, name: prices, namespace: shop }
             exp_annotations:
-              summary: "Services that are down: 1"
-              description: All their instances have expired or are critical, so requests for them fail. quorate doctor names them.
+              summary: The service prices in shop is down
+              description: Callers keep asking for it, and it has no usable instance. Run quorate doctor for the cause.
               runbook: A service is down
-      - { eval_time: 3m, alertname: QuorateServiceOutOfTraffic, exp_alerts: [] }
-      - { eval_time: 5m, alertname: QuorateServiceDown, exp_alerts: [] }
-  - name: the token of an app is announced 30 days before it expires
+      - eval_time: 7m
+        alertname: QuorateServiceDown
+        exp_alerts:
+          - *prices
+          - exp_labels: { severity: critical, job: quorate, name: orders, namespace: prod, exported_namespace: shop }
+            exp_annotations:
+              summary: The service orders in shop is down
+              description: Callers keep asking for it, and it has no usable instance. Run quorate doctor for the cause.
+              runbook: A service is down
+      - { eval_time: 11m, alertname: QuorateServiceDown, exp_alerts: [] }
+  - name: a service without a usable instance is a warning, unless a member has callers for it
     interval: 1m
     input_series:
-      - { series: 'quorate_app_token_expiry_timestamp_seconds{job="quorate",instance="a",namespace="shop"}', values: "2592120x5" }
+      - {
+          series: 'quorate_service_unusable{job="quorate",instance="a",cause="critical",name="import",namespace="shop"}',
+          values: "1x2 stale",
+        }
+      - { series: 'quorate_service_unusable{job="quorate",instance="a",cause="expired",name="import",namespace="shop"}', values: "_x3 1x7" }
+      - { series: 'quorate_service_unusable{job="quorate",instance="a",cause="draining",name="reports",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_service_unusable{job="quorate",instance="a",cause="expired",name="orders",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_service_unusable{job="quorate",instance="a",cause="draining",name="prices",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_service_outage{job="quorate",instance="b",name="orders",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_service_outage{job="quorate",instance="b",name="prices",namespace="shop"}', values: "1x10" }
     alert_rule_test:
-      - { eval_time: 1m, alertname: QuorateAppTokenExpiresSoon, exp_alerts: [] }
-      - eval_time: 3m
-        alertname: QuorateAppTokenExpiresSoon
+      - { eval_time: 4m, alertname: QuorateServiceUnusable, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: QuorateServiceUnusable
         exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+          - exp_labels: { severity: warning, job: quorate, name: import, namespace: shop }
             exp_annotations:
-              summary: A token of an app expires in 29d 23h 59m 0s
-              description: quorate doctor names it. Rotate it, and deploy the new one.
+              summary: All instances of the service import in shop have expired or are critical
+              description: No caller is known to ask for it. If they have expired, this warning ends after an hour.
+              runbook: A service is down
+      - eval_time: 6m
+        alertname: QuorateServiceOutOfTraffic
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, name: reports, namespace: shop }
+            exp_annotations:
+              summary: The service reports in shop is out of traffic
+              description: All its instances are draining, in maintenance or have weight 0. No caller is known to ask for it.
+              runbook: A service is down
+  - name: a replaced token that ends after 7 hours is still sent, and then refused
+    interval: 1m
+    input_series:
+      - {
+          series: 'quorate_app_token_end_timestamp_seconds{job="quorate",namespace="shop",use="sent",user="app"}',
+          values: "25200x419 stale",
+        }
+      - {
+          series: 'quorate_app_token_end_timestamp_seconds{job="quorate",namespace="shop",use="failing",user="app"}',
+          values: "_x420 25200x10",
+        }
+    alert_rule_test:
+      - { eval_time: 59m, alertname: QuorateAppTokenExpiresSoon, exp_alerts: [] }
+      - eval_time: 1h
+        alertname: QuorateAppTokenExpiresSoon
+        exp_alerts: &app-ends
+          - exp_labels: { severity: warning, job: quorate, namespace: shop, user: app }
+            exp_annotations:
+              summary: A token that app in shop may need ends soon, or has ended
+              description: Run quorate doctor for the time and the remedy.
               runbook: The token of an app expires
-      - { eval_time: 3m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
+      - { eval_time: 2h, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
+      - eval_time: 3h
+        alertname: QuorateAppTokenExpiring
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, namespace: shop, user: app }
+            exp_annotations:
+              summary: A token that app in shop is still sending ends in 4h 0m 0s
+              description: The store refuses its requests from then on. Run quorate doctor for the remedy.
+              runbook: The token of an app expires
+      - { eval_time: 7h, alertname: QuorateAppTokenRefused, exp_alerts: [] }
+      - eval_time: 7h1m
+        alertname: QuorateAppTokenRefused
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, namespace: shop, user: app }
+            exp_annotations:
+              summary: app in shop keeps sending a token that has ended
+              description: The store refuses these requests. Run quorate doctor for the remedy.
+              runbook: The token of an app expires
+      - { eval_time: 7h1m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
+  - name: a rotation that is deployed within half an hour is quiet, and a last token that is not known to be sent is only a warning
+    interval: 1m
+    input_series:
+      - { series: 'quorate_app_token_end_timestamp_seconds{job="quorate",namespace="blog",use="sent",user="app"}', values: "7200x45 stale" }
+      - { series: 'quorate_app_token_end_timestamp_seconds{job="quorate",namespace="shop",use="unknown",user="app"}', values: "7200x90" }
+    alert_rule_test:
+      - { eval_time: 44m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
+      - { eval_time: 61m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
+      - { eval_time: 61m, alertname: QuorateAppTokenRefused, exp_alerts: [] }
+      - { eval_time: 61m, alertname: QuorateAppTokenExpiresSoon, exp_alerts: *app-ends }
   - name: a partition differs from a member that is down
     interval: 1m
     input_series:
