@@ -34,7 +34,7 @@ const REPETITIONS = [
   "test/cluster/every-bit.test.ts",
   // conformance/{one-member,cluster-and-grpc}
   "test/conformance/leader.test.ts",
-  // pack/pack, with the guides for Node and the gateway, runtimes/gateway, and the tests in test/worker
+  // pack/pack, with the quick start and the gateway's guide, runtimes/gateway, and the tests in test/worker
   "test/pack/{gateway-in-production,next-app,platform-guides}.test.ts",
   // examples/examples, which runs the same app in workerd
   "test/examples/shop.test.ts",

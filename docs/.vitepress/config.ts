@@ -55,7 +55,7 @@ function pagesIn(folder: string, first: readonly string[] = []): Link[] {
   return paths.filter((path) => !MANUAL.includes(path)).map(linkTo);
 }
 
-const PLATFORMS = ["cloudflare-workers", "deno", "node", "nextjs-vercel", "aws-lambda"];
+const PLATFORMS = ["cloudflare-workers", "nextjs-vercel", "deno", "aws-lambda"];
 const OPERATIONS = [
   "tls",
   "helm",

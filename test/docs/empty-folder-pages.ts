@@ -3,7 +3,6 @@ export const FROM_EMPTY_FOLDER: readonly string[] = [
   "installation.md",
   "quick-start.md",
   "gateway.md",
-  "node.md",
   "deno.md",
   "aws-lambda.md",
   "cloudflare-workers.md",

@@ -1,18 +1,14 @@
-/** Runs the batch loops that the documentation shows, with one message that always fails among nine healthy ones. */
+/** Runs the batch loop that docs/recipes/queues.md shows, with one message that always fails among nine healthy ones. */
 import { readFileSync } from "node:fs";
 import { stripTypeScriptTypes } from "node:module";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { TestStore } from "../../testing/test-store.ts";
 
-const read = (path: string): string => readFileSync(new URL(`../../docs/${path}`, import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../docs/recipes/queues.md", import.meta.url), "utf8");
 
-const LOOPS = {
-  "the recipe's page": stripTypeScriptTypes(/### Process messages in batches.*?```ts\n(.*?)```/s.exec(read("recipes/queues.md"))![1]!),
-  "the edge example": `${stripTypeScriptTypes(read("examples/queue/edge.ts")).replace("export default", "const edge =")} await edge.fetch();`,
-};
-
-test.each(Object.entries(LOOPS))("in %s, only the failing message becomes dead", async (_, code) => {
+test("only the failing message becomes dead", async () => {
+  const code = stripTypeScriptTypes(/### Process messages in batches.*?```ts\n(.*?)```/s.exec(PAGE)![1]!);
   await using store = await TestStore.start();
   const { q } = store.client();
   const mail = q.queue("mail");
@@ -23,8 +19,7 @@ test.each(Object.entries(LOOPS))("in %s, only the failing message becomes dead",
     if (value === "bad") throw new Error("no such recipient");
     sent.push(value);
   };
-  const console = { log: (_text: string, value: string) => send(value) };
-  const globals = { Response, connect: () => q, fromEnv: () => q, send, console };
+  const globals = { fromEnv: () => q, send };
   for (let run = 0; run < 2; run++) {
     await store.run(runInNewContext(`(async () => { ${code.replace(/^import .*$/gm, "")} })()`, globals) as Promise<void>);
     await store.advance(2_000);

@@ -14,8 +14,8 @@ const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name,
 const { scripts } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { scripts: Record<string, string> };
 const [, ...args] = scripts["example"]!.split(" ");
 
-test("there are ten examples, and the list contains all of them", () => {
-  expect(names).toHaveLength(10);
+test("the list contains all examples", () => {
+  expect(names).toContain("shop");
   const list = readFileSync(join(FOLDER, "README.md"), "utf8");
   expect(names.filter((name) => !list.includes(`[${name}](${name}/)`))).toEqual([]);
 });

@@ -4,8 +4,8 @@ import { readPage, step } from "./follow-page.ts";
 import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
 import { NEXT_CACHING, save } from "./next-caching.ts";
 
-function addJobAndStop(page: string, file: string, app: string): Block[] {
-  const [, definition] = /^Add `(tick: .*?)`/m.exec(readPage(page))!;
+function addJobAndStop(file: string, app: string): Block[] {
+  const definition = 'tick: job({ every: "1m" }, () => console.log("tick")),';
   return [
     step(`sed -i.bak 's/defineJobs({/& ${definition}/' ${file}`, "…[quorate] jobs.tick done in …"),
     step(`stop_dev\ncurl -s ${app} || echo refused`, "refused…"),
@@ -13,16 +13,18 @@ function addJobAndStop(page: string, file: string, app: string): Block[] {
   ];
 }
 
-/** Needs the shell function `shop`, which runs the CLI in the app's namespace. */
-function syncAndRun(routes: string, variablesFile: string): Block[] {
+const NEXT_API = "http://127.0.0.1:3000/api";
+const WORKER = "http://127.0.0.1:8787";
+
+/** Runs the Worker's job. Needs the shell function `shop`, which runs the CLI in the app's namespace. */
+function syncAndRun(variablesFile: string): Block[] {
   return [
-    step(`npx quorate app sync ${routes}/jobs --from ${variablesFile}`, "…+ schedule nightly…"),
-    step(`curl -s ${routes}/signup -d '{"email":"bob@example.com"}'`, "customer 1"),
+    step(`npx quorate app sync ${WORKER}/jobs --from ${variablesFile}`, "…+ schedule jobs.nightly…"),
+    step("shop schedule get jobs.nightly", "…0 3 * * *…"),
+    step(`curl -s ${WORKER}/signup -d '{"email":"bob@example.com"}'`, "customer 1"),
     step("until shop get mail --print-value-only | grep .; do sleep 0.2; done", "welcome, bob@example.com"),
   ];
 }
-
-const WORKER = "http://127.0.0.1:8787";
 
 /** Opens the console as a browser does, and compares each of its files with the original, which a bundler must not have changed. */
 function openConsole(store: string): Block[] {
@@ -47,7 +49,7 @@ function useOwnStore(): Block[] {
     step(`printf 'PUSH_HOSTS=127.0.0.1\\nADMIN_TOKEN=secret\\nQUORATE_SIGNING_SECRET=${"s".repeat(24)}\\n' > .dev.vars`),
     step(`rm .dev.vars.preview\nshop() { quorate "$@" --endpoints ${WORKER}/store --token secret; }`),
     step("npx wrangler dev --port 8787"),
-    ...syncAndRun(WORKER, ".dev.vars"),
+    ...syncAndRun(".dev.vars"),
     ...openConsole(`${WORKER}/store`),
   ];
 }
@@ -61,7 +63,7 @@ run_worker_first = ["/store/*", "/jobs", "/signup"]`;
   const check = (start: string): Block[] => [
     step(`stop_server "$WORKER_PORT"\nrm -rf .wrangler/state\n${start} --port 8787`),
     step(`curl -s ${WORKER}/basket`, "…my shop…"),
-    ...syncAndRun(WORKER, ".dev.vars"),
+    ...syncAndRun(".dev.vars"),
     ...openConsole(`${WORKER}/store`),
   ];
   const vite = 'server "$WORKER_PORT" Local: node_modules/.bin/vite';
@@ -89,24 +91,26 @@ export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
     step("until curl -fs http://127.0.0.1:8000/prices; do sleep 0.2; done", '…{"tea":3}…'),
     step("until curl -fsS http://127.0.0.1:8000/ | grep welcome; do sleep 0.2; done", "…welcome…"),
   ],
-  "deno.md": addJobAndStop("deno.md", "main.ts", "http://127.0.0.1:8000"),
+  "deno.md": addJobAndStop("main.ts", "http://127.0.0.1:8000"),
   "nextjs-vercel.md": [
-    ...addJobAndStop("nextjs-vercel.md", "jobs.ts", "http://127.0.0.1:3000"),
+    ...addJobAndStop("jobs.ts", "http://127.0.0.1:3000"),
     step("export QUORATE_ENDPOINTS=$MEMBERS\nquorate user add root:secret\nquorate auth enable"),
     step("quorate app create shop --out .env.local --user root:secret"),
     step('shop() { quorate "$@" --endpoints "${MEMBERS%%,*}/ns/shop" --user root:secret; }'),
     ...NEXT_CACHING,
-    ...syncAndRun("http://127.0.0.1:3000/api", ".env.local"),
+    step(`npx quorate app sync ${NEXT_API}/jobs --from .env.local`, "…+ job jobs.publish…"),
+    step(`curl -s ${NEXT_API}/news -d deployed`, "accepted"),
+    step(`until curl -s ${NEXT_API}/news | grep deployed; do sleep 0.2; done`, "deployed"),
   ],
   "cloudflare-workers.md": [
-    ...addJobAndStop("cloudflare-workers.md", "jobs.ts", "http://127.0.0.1:8787"),
+    ...addJobAndStop("jobs.ts", "http://127.0.0.1:8787"),
     step(`eval "$(npx quorate init worker store | sed -n '/wrangler dev/d; s|/path/to|~/quorate|; s/^  //p')"`),
     ...INSTALL_ELSEWHERE,
     step("printf 'ADMIN_TOKEN=secret\\nPUSH_HOSTS=127.0.0.1\\n' > .dev.vars\nnpx wrangler dev --port 2379\ncd .."),
     step("quorate app create shop --out .dev.vars.preview --endpoints http://127.0.0.1:2379/store --token secret"),
     step('shop() { quorate "$@" --endpoints http://127.0.0.1:2379/store/ns/shop --token secret; }'),
     step("npx wrangler dev --env preview --port 8787"),
-    ...syncAndRun("http://127.0.0.1:8787", ".dev.vars.preview"),
+    ...syncAndRun(".dev.vars.preview"),
     ...openConsole("http://127.0.0.1:2379/store"),
     ...useOwnStore(),
     ...addOwnPages(),

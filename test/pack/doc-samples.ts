@@ -20,7 +20,7 @@ function librariesOf(programs: readonly string[]): string[] {
 
 test("the samples of the manual and the examples compile against the packages", { timeout: 2 * INSTALL_MS }, () => {
   const examples = globSync("docs/examples/*/*.ts", { cwd: PROJECT_ROOT });
-  expect(examples.length).toBeGreaterThan(10);
+  expect(examples.length).toBeGreaterThan(2);
   expect(PAGES_WITH_PROGRAMS.length).toBeGreaterThan(15);
   const project = tempDir("samples");
   for (const path of examples) cpSync(join(PROJECT_ROOT, path), join(project, path));

@@ -12,7 +12,7 @@ import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts
 /** These install Wrangler or Next.js, which are hundreds of megabytes. */
 export const LARGE_GUIDES: readonly string[] = ["cloudflare-workers.md", "nextjs-vercel.md"];
 
-/** These repeat node.md on another platform, so the matrix suite runs them. */
+/** These do what quick-start.md does on another platform, so the matrix suite runs them. */
 export const PLATFORM_GUIDES: readonly string[] = ["deno.md", "aws-lambda.md", ...LARGE_GUIDES];
 
 async function startMembers(): Promise<readonly string[]> {

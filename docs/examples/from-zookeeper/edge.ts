@@ -1,19 +1,25 @@
 /** Three things that a program did with znodes: `/members` lists children, `/enter` waits at a barrier, and `/next` returns a new number. */
-import { fromEnv } from "quorate-client/all";
+import { Hono } from "hono";
+import { fromContext } from "quorate-client/hono";
 
-export default {
-  async fetch(request: Request, env: { readonly QUORATE_URL: string }): Promise<Response> {
-    const q = fromEnv(env);
-    switch (new URL(request.url).pathname) {
-      case "/members": // getChildren of ephemeral znodes
-        return Response.json((await q.group("workers").view()).members.map(({ id }) => id));
-      case "/enter": // the barrier recipe: exists() with a watch until the znode is deleted
-        await q.barrier("migration").wait({ wait: "20s", signal: request.signal });
-        return new Response("open\n");
-      case "/next": // Curator's SharedCount
-        return Response.json({ number: `${await q.counter("orders").add()}` });
-      default:
-        return new Response("members, enter or next\n", { status: 404 });
-    }
-  },
-};
+const app = new Hono();
+
+// getChildren of ephemeral znodes
+app.get("/members", async (c) => {
+  const { members } = await fromContext(c).group("workers").view();
+  return c.json(members.map(({ id }) => id));
+});
+
+// The barrier recipe: exists() with a watch until the znode is deleted
+app.get("/enter", async (c) => {
+  await fromContext(c).barrier("migration").wait({ wait: "20s", signal: c.req.raw.signal });
+  return c.text("open\n");
+});
+
+// Curator's SharedCount
+app.get("/next", async (c) => {
+  const number = await fromContext(c).counter("orders").add();
+  return c.json({ number: `${number}` });
+});
+
+export default app;
