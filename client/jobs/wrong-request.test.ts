@@ -18,8 +18,8 @@ const inHono = (handler: (context: { req: unknown }) => Promise<Response>, reque
 const withHeaders = ({ headers }: Request) => ({ httpVersion: "1.1", headers: Object.fromEntries(headers) });
 
 test.each<[string, string, Route]>([
-  ["Hono's context", "jobs.fetch(c.req.raw, c.env)", (fetch, request) => inHono(fetch, request)],
-  ["Hono's request", "jobs.fetch(c.req.raw, c.env)", (fetch, request) => inHono((c) => fetch(c.req), request)],
+  ["Hono's context", "jobs.fetch(c.req.raw)", (fetch, request) => inHono(fetch, request)],
+  ["Hono's request", "jobs.fetch(c.req.raw)", (fetch, request) => inHono((c) => fetch(c.req), request)],
   ["the argument of a route", "({ request }) => jobs.fetch(request)", (fetch, request) => fetch({ request, params: {} })],
   ["Fastify's request", "res.hijack().raw", (fetch, request) => fetch({ raw: withHeaders(request) })],
   ["an event of h3 1", "toWebRequest(event)", (fetch, request) => fetch({ headers: request.headers, node: { req: withHeaders(request) } })],

@@ -81,7 +81,7 @@ function explain(value: unknown): string {
     return `Node's request. Use getRequestListener(jobs.fetch) as the route's handler, before any body parser. ${listener}`;
   if (isNodeRequest(given.raw))
     return `Fastify's request. Use the route option onRequest: (req, res) => getRequestListener(jobs.fetch)(req.raw, res.hijack().raw). ${listener}`;
-  if (isRequest(given.raw) || isRequest(given.req?.raw)) return "an object of Hono. Use (c) => jobs.fetch(c.req.raw, c.env)";
+  if (isRequest(given.raw) || isRequest(given.req?.raw)) return "an object of Hono. Use (c) => jobs.fetch(c.req.raw)";
   if (isRequest(given.request)) return "an object that contains one. Use ({ request }) => jobs.fetch(request)";
   if (isRequest(given.req)) return "an object that contains one. Use (event) => jobs.fetch(event.req)";
   if (isNodeRequest(given.node?.req)) return "an event of h3. Use (event) => jobs.fetch(toWebRequest(event))";

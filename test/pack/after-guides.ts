@@ -104,7 +104,7 @@ export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
   ],
   "cloudflare-workers.md": [
     ...addJobAndStop("jobs.ts", "http://127.0.0.1:8787"),
-    step(`eval "$(npx quorate init worker store | sed -n '/wrangler dev/d; s|/path/to|~/quorate|; s/^  //p')"`),
+    step(`eval "$(npx quorate init worker store | sed -n '/wrangler dev/d; s|/path/to|~/quorate|g; s/^  //p')"`),
     ...INSTALL_ELSEWHERE,
     step("printf 'ADMIN_TOKEN=secret\\nPUSH_HOSTS=127.0.0.1\\n' > .dev.vars\nnpx wrangler dev --port 2379\ncd .."),
     step("quorate app create shop --out .dev.vars.preview --endpoints http://127.0.0.1:2379/store --token secret"),

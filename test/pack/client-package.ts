@@ -131,7 +131,7 @@ describe("the package quorate-client", () => {
 
 /** Adds the framework that `quorate-client/hono` is for, which its users have installed. */
 function addHono(): void {
-  for (const name of ["hono", "@hono"]) {
+  for (const name of ["hono", "@hono", "zod"]) {
     const to = join(folder, "node_modules", name);
     if (!existsSync(to)) symlinkSync(join(PROJECT_ROOT, "node_modules", name), to);
   }

@@ -5,7 +5,6 @@
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parse } from "smol-toml";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
@@ -171,7 +170,7 @@ describe("the package", () => {
     "npx quorate init worker writes a Worker with a store (skipped where workerd is not there for this machine)",
     async () => {
       const init = () => spawnSync("npx", ["quorate", "init", "worker", "shop"], { cwd: folder, env: SHELL, encoding: "utf8" });
-      expect(init().stdout).toMatch(/cd shop\n.*\n  npm install \.\/vendor\/\S+\.tgz\n  npx wrangler dev/);
+      expect(init().stdout).toMatch(/cd shop\n.*\n  npm install( \.\/vendor\/\S+\.tgz){2}\n  npx wrangler dev/);
       expect(init()).toMatchObject({ status: 128, stderr: expect.stringContaining("wrangler.toml and src/index.ts exist already") });
       expectCompiles(join(folder, "shop"), []);
       const worker = await startMiniflare({ entry: join(folder, "shop", "src", "index.ts"), vars: { ADMIN_TOKEN: "secret" } });
@@ -183,9 +182,6 @@ describe("the package", () => {
       const lock = await worker.dispatchFetch("http://shop.example/store/v1/locks/deploy", asOwner);
       expect(await lock.json()).toMatchObject({ fence: expect.any(Number) });
       await worker.dispose();
-      const [settings, ours] = [join(folder, "shop"), PROJECT_ROOT].map((at) => parse(readFileSync(join(at, "wrangler.toml"), "utf8")));
-      for (const name of ["compatibility_date", "compatibility_flags", "durable_objects", "migrations"])
-        expect(settings![name]).toEqual(ours![name]);
     },
   );
 

@@ -1,8 +1,11 @@
 /** Books seats, in Hono: a repeated request books nothing new, and one request at a time decides about a seat. */
 import { Hono } from "hono";
 import { config, exclusive, fromContext, idempotent } from "quorate-client/hono";
+import { z } from "zod";
 
-const app = new Hono().use(config(fromContext, "theatre", { open: true }, { maxAge: "1s" })).post(
+const Settings = z.object({ open: z.boolean().default(true) });
+
+const app = new Hono().use(config(fromContext, "theatre", Settings, { maxAge: "1s" })).post(
   "/seats/:seat",
   exclusive(fromContext, (c) => `seat ${c.req.param("seat")}`),
   idempotent(fromContext),

@@ -15,15 +15,17 @@ test("init worker writes nothing where Wrangler would not read it", async () => 
 
 test("init worker does not make npm look for quorate in the registry", async () => {
   const init = async (directory: string) => (await runCommand(process.execPath, [QUORATE_SCRIPT, "init", "worker", directory])).stdout;
-  const [empty, project, installed] = [tempDir("init"), tempDir("init"), tempDir("init")];
-  for (const directory of [project, installed]) writeFileSync(join(directory, "package.json"), "{}");
-  mkdirSync(join(installed, "node_modules", "quorate"), { recursive: true });
+  const [empty, project, serverOnly, installed] = [tempDir("init"), tempDir("init"), tempDir("init"), tempDir("init")];
+  for (const directory of [project, serverOnly, installed]) writeFileSync(join(directory, "package.json"), "{}");
+  mkdirSync(join(serverOnly, "node_modules", "quorate"), { recursive: true });
+  for (const name of ["quorate", "quorate-client"]) mkdirSync(join(installed, "node_modules", name), { recursive: true });
 
   expect(await init(empty)).toMatch(
-    /cp \/path\/to\/(\S+) vendor\/\n  npm install \.\/vendor\/\1\n  npx wrangler dev --config wrangler.toml/,
+    /cp \/path\/to\/(\S+) \/path\/to\/(\S+) vendor\/\n  npm install \.\/vendor\/\1 \.\/vendor\/\2\n  npx wrangler dev --config wrangler.toml/,
   );
-  expect(readFileSync(join(empty, "package.json"), "utf8")).not.toContain('"quorate":');
-  expect(await init(project)).toMatch(/npm install \.\/vendor\/quorate-[\d.]+tgz hono\n/);
+  expect(readFileSync(join(empty, "package.json"), "utf8")).not.toMatch(/"quorate(-client)?":/);
+  expect(await init(project)).toMatch(/npm install \.\/vendor\/quorate-client-[\d.]+tgz \.\/vendor\/quorate-[\d.]+tgz hono\n/);
+  expect(await init(serverOnly)).toMatch(/npm install \.\/vendor\/quorate-client-[\d.]+tgz hono\n/);
   expect(await init(installed)).toContain("npm install hono\n");
 });
 

@@ -21,6 +21,8 @@ export function command(): Command {
 const READ_FIRST = ["wrangler.json", "wrangler.jsonc"];
 /** Without this, Wrangler prefers such a file even in a parent folder, and would deploy the surrounding app instead. */
 const CONFIG = "--config wrangler.toml";
+/** The packages of Quorate that the project imports. */
+const PACKAGES = ["quorate-client", "quorate"];
 
 function initWorker(directory: string): void {
   const files = workerFiles(nameOf(directory));
@@ -44,18 +46,21 @@ function initWorker(directory: string): void {
 
 function printNextSteps(directory: string, hasPackage: boolean): void {
   // Quorate is not on npm, so neither these commands nor package.json may ask the registry for it by name.
-  const isInstalled = existsSync(join(directory, "node_modules", "quorate"));
-  const tarball = `quorate-${packageVersion()}.tgz`;
+  const missing = PACKAGES.filter((name) => !existsSync(join(directory, "node_modules", name)));
+  const tarballs = missing.map((name) => `${name}-${packageVersion()}.tgz`);
+  const sources = tarballs.map((tarball) => `/path/to/${tarball}`);
+  const dependencies = [...tarballs.map((tarball) => `./vendor/${tarball}`), ...(hasPackage ? ["hono"] : [])];
   const commands: string[] = [];
   if (resolve(directory) !== process.cwd()) commands.push(`cd ${quoted(directory)}`);
-  // npm records the tarball's path, which exists on other machines only if it is within the project.
-  if (!isInstalled) commands.push(`mkdir -p vendor && cp /path/to/${tarball} vendor/`);
-  commands.push(`npm install${isInstalled ? "" : ` ./vendor/${tarball}`}${hasPackage ? " hono" : ""}`);
+  // npm records a tarball's path, which exists on other machines only if it is within the project.
+  if (missing.length > 0) commands.push(`mkdir -p vendor && cp ${sources.join(" ")} vendor/`);
+  commands.push(["npm install", ...dependencies].join(" "));
   if (hasPackage) commands.push("npm install --save-dev wrangler");
   commands.push(`npx wrangler dev ${CONFIG}`);
   console.log(`\nNext, run it on this machine:\n\n  ${commands.join("\n  ")}`);
-  if (!isInstalled)
-    console.log("\nnpm pack creates the tarball in a clone of Quorate. Commit vendor/, so that other machines can install the project.");
+  if (missing.length === 0) return;
+  console.log("\nIn a clone of Quorate, npm pack . ./quorate-client creates the tarballs.");
+  console.log("Commit vendor/, so that other machines can install the project.");
 }
 
 /** Wrangler reads secrets from `.dev.vars` or `.dev.vars.ENVIRONMENT`, and keeps the local store in `.wrangler`. */
@@ -116,24 +121,19 @@ const TSCONFIG = {
   include: ["src"],
 };
 
-/** The classes and flags are those of the Worker in this repository. */
+/** test/one-way.test.ts keeps these settings, and the code below, like those of the Workers guide. */
 const wranglerToml = (name: string): string => `name = "${name}"
 main = "src/index.ts"
 compatibility_date = "2026-07-01"
-compatibility_flags = ["nodejs_compat", "enable_request_signal", "request_signal_passthrough"]
+compatibility_flags = ["nodejs_compat", "global_fetch_strictly_public", "enable_request_signal", "request_signal_passthrough"]
 
 # The store. Each of its namespaces is one Durable Object.
-[[durable_objects.bindings]]
-name = "NAMESPACES"
-class_name = "QuorateNamespace"
+[exports]
+QuorateNamespace = { type = "durable-object", storage = "sqlite" }
+QuorateDirectory = { type = "durable-object", storage = "sqlite" }
 
-[[durable_objects.bindings]]
-name = "DIRECTORY"
-class_name = "QuorateDirectory"
-
-[[migrations]]
-tag = "v1"
-new_sqlite_classes = ["QuorateNamespace", "QuorateDirectory"]
+[durable_objects]
+bindings = [{ name = "NAMESPACES", class_name = "QuorateNamespace" }, { name = "DIRECTORY", class_name = "QuorateDirectory" }]
 
 # To back up each changed namespace once a day, create a bucket and uncomment the binding:
 #   npx wrangler r2 bucket create quorate-backups
@@ -144,7 +144,7 @@ new_sqlite_classes = ["QuorateNamespace", "QuorateDirectory"]
 `;
 
 const INDEX = `import { Hono } from "hono";
-import { fromEnv } from "quorate/client/all";
+import { fromContext } from "quorate-client/hono";
 import { type StoreBindings, store } from "quorate/worker";
 
 export { QuorateDirectory, QuorateNamespace } from "quorate/worker";
@@ -152,10 +152,10 @@ export { QuorateDirectory, QuorateNamespace } from "quorate/worker";
 const app = new Hono<{ Bindings: StoreBindings }>();
 
 // This Worker reaches its store directly, with the owner's permissions.
-app.get("/", async (context) => {
-  const q = fromEnv(context.env);
+app.get("/", async (c) => {
+  const q = fromContext(c);
   const visits = await q.counter("visits").add();
-  return context.text(\`visit \${visits}\\n\`);
+  return c.text(\`visit \${visits}\\n\`);
 });
 
 // The public API, with the console at /store/console. It refuses all requests until the secret ADMIN_TOKEN is set or users exist:
