@@ -19,6 +19,9 @@ export interface TestTarget {
 
 const TEST_ENV = /* @__PURE__ */ Symbol.for("quorate.testEnv");
 
+/** Set by Node's test runner, Vitest and Jest. */
+const RUNNER_VARIABLES = ["NODE_TEST_CONTEXT", "VITEST", "JEST_WORKER_ID"];
+
 interface Globals {
   [TEST_ENV]?: TestEnv;
 }
@@ -30,7 +33,7 @@ export function testEnv(): TestEnv | undefined {
 
 /** What a test should do about a missing variable, to append to the error. Empty outside of tests. */
 export function adviceForTests(): string {
-  const isTest = (testEnv() ?? optionalVariable("NODE_TEST_CONTEXT") ?? optionalVariable("VITEST")) !== undefined;
+  const isTest = testEnv() !== undefined || RUNNER_VARIABLES.some((name) => optionalVariable(name) !== undefined);
   return isTest ? ". In a test, import quorate/testing before the app, and call TestStore.start({ fromEnv: true })" : "";
 }
 

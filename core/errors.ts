@@ -5,6 +5,7 @@
  */
 
 import type { ErrorReason } from "./error-reasons.ts";
+import { isError } from "./is-error.ts";
 
 /** The category of an error. The names are those of gRPC's status codes. */
 export type ErrorCode =
@@ -113,7 +114,7 @@ export function isReason(error: unknown, reason: ErrorReason): error is QuorateE
 
 /** A thrown value need not be an Error. */
 function textOf(cause: unknown): string {
-  if (!(cause instanceof Error)) return String(cause);
+  if (!isError(cause)) return String(cause);
   // Node's `fetch` has the reason in `cause`, which has only a code if several addresses were tried.
   if (cause.message === "fetch failed" && cause.cause) return textOf(cause.cause).trim();
   const { code = cause.name } = cause as { readonly code?: string };

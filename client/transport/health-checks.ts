@@ -8,6 +8,7 @@
  * Calls share timestamps but no promises: in a Worker, a promise never settles once the request that created it has ended.
  */
 import { type QuorateError, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
+import { isAggregateError } from "../../core/is-error.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isTimeout, within } from "../../core/recipes/scope.ts";
 import type { Endpoint } from "./endpoints.ts";
@@ -130,7 +131,7 @@ export async function probeWhileWaiting(host: Host, known: KnownStore, probe: Pr
 
 /** Why a probe, or the first of several, has failed. */
 function failureOf(url: string, error: unknown): QuorateError {
-  if (error instanceof AggregateError) return failureOf(url, error.errors[0]);
+  if (isAggregateError(error)) return failureOf(url, error.errors[0]);
   if (isTimeout(error)) return errNoResponse({ url });
   return isQuorateError(error) ? error : errConnectionLost(url, error);
 }

@@ -1,4 +1,5 @@
 /** Errors that sockets on one machine cannot cause. test/runtimes/gateway.test.ts has the others. */
+import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { connect, outcomeOf } from "../client.ts";
 
@@ -14,4 +15,17 @@ test.each([
   const fetch = (): Promise<Response> => Promise.reject(new TypeError("fetch failed", { cause }));
   const q = connect({ url: "http://store.test", fetch, retry: { attempts: 1 } });
   expect((await outcomeOf(q.kv.put("a", "1"))).kind).toBe(kind);
+});
+
+// Jest runs a test in a sandbox, but its `fetch` is that of the process.
+test.each([
+  ["one address", "refusal()"],
+  ["several addresses", 'Object.assign(new AggregateError([refusal(), refusal()]), { code: "ETIMEDOUT" })'],
+])("a refused connection to %s is recognized in an error from another realm", async (_, cause) => {
+  const error: unknown = runInNewContext(`
+    const refusal = () => Object.assign(new Error("connect ECONNREFUSED"), { syscall: "connect", code: "ECONNREFUSED" });
+    new TypeError("fetch failed", { cause: ${cause} })`);
+  const q = connect({ url: "http://store.test", fetch: () => Promise.reject(error), retry: { attempts: 1 } });
+  const outcome = await outcomeOf(q.kv.put("a", "1"));
+  expect(outcome).toMatchObject({ kind: "failed", error: { message: expect.stringMatching(/ECONNREFUSED|ETIMEDOUT/) } });
 });

@@ -1,4 +1,5 @@
 /** Decides whether a failed request has certainly not arrived. For a write, that holds only if send-once.ts has sent it. */
+import { isAggregateError, isError } from "../../core/is-error.ts";
 
 /** Codes that occur only before there is a connection. */
 const NO_CONNECTION = / (ECONNREFUSED|ENOTFOUND|EAI_AGAIN|\w*CONNECT_TIMEOUT|Connection ?[Rr]efused)/;
@@ -13,12 +14,12 @@ const possibleRepeats = new WeakSet<Error>();
 
 /** Records that Deno was free to repeat the request that has failed with this error, so that the error may be that of the repeat. */
 export function markPossibleRepeat(error: unknown): void {
-  if (error instanceof Error) possibleRepeats.add(error);
+  if (isError(error)) possibleRepeats.add(error);
 }
 
 /** Whether an error of `fetch` proves that nothing was sent. Node, Deno and Bun report that; Workers and browsers do not. */
 export function neverSent(error: unknown): boolean {
-  for (let at = error; at instanceof Error; at = at.cause) {
+  for (let at = error; isError(at); at = at.cause) {
     const { code = "", syscall = "" } = at as { code?: string; syscall?: string };
     if (syscall === "read" || syscall === "write") return false;
     if (at.message.includes(DENO_NO_CONNECTION)) return !possibleRepeats.has(error as Error);
@@ -26,7 +27,7 @@ export function neverSent(error: unknown): boolean {
     const text = `${syscall} ${code} ${at.message}`;
     if (NO_CONNECTION.test(text) || NO_ROUTE.test(text) || NO_HANDSHAKE.test(code)) return true;
     // Node has tried several addresses of the host, and some may have timed out.
-    if (at instanceof AggregateError && at.errors.length > 0) return at.errors.every((one) => one?.syscall === "connect" || neverSent(one));
+    if (isAggregateError(at) && at.errors.length > 0) return at.errors.every((one) => one?.syscall === "connect" || neverSent(one));
   }
   return false;
 }

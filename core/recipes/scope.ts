@@ -1,5 +1,6 @@
 /** Cancellation scopes, which combine several abort signals and a timeout. */
 import { QuorateError, isReason } from "../errors.ts";
+import { isError } from "../is-error.ts";
 import type { Host } from "./client-port.ts";
 import { type Duration, milliseconds } from "./durations.ts";
 import { whenAborted } from "./when-aborted.ts";
@@ -23,7 +24,7 @@ const NO_LONGER_NEEDED: QuorateError = /* @__PURE__ */ errWaitOver();
 /** Whether a signal has fired because its time was over: that of a scope, or of `AbortSignal.timeout`. */
 export function isTimeout(reason: unknown): boolean {
   if (isReason(reason, "waitOver")) return reason !== NO_LONGER_NEEDED;
-  return reason instanceof Error && reason.name === "TimeoutError";
+  return isError(reason) && reason.name === "TimeoutError";
 }
 
 /** @param waitMs undefined: no time limit */

@@ -44,9 +44,12 @@ describe("without an address", () => {
     expect(run({ NEXT_PHASE: "phase-production-server" })).toMatchObject({ stdout: "", stderr: expect.stringContaining(MESSAGE) });
   });
 
-  test.each([{ NODE_TEST_CONTEXT: "child-v8" }, { VITEST: "true" }])("a test with %o is told about the test store", (env) => {
-    expect(run(env).stderr).toContain("import quorate/testing before the app, and call TestStore.start({ fromEnv: true })");
-  });
+  test.each([{ NODE_TEST_CONTEXT: "child-v8" }, { VITEST: "true" }, { JEST_WORKER_ID: "1" }])(
+    "a test with %o is told about the test store",
+    (env) => {
+      expect(run(env).stderr).toContain("import quorate/testing before the app, and call TestStore.start({ fromEnv: true })");
+    },
+  );
 
   test.each([{ NEXT_PHASE: "phase-production-build" }, { SVELTEKIT_FORK: "true" }])("only requests fail in a build with %o", (env) => {
     expect(run(env)).toMatchObject({ status: 0, stdout: `imported\n${`${MESSAGE}\n`.repeat(4)}` });

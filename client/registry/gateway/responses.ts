@@ -1,5 +1,6 @@
 /** The responses that a gateway gives by itself. */
 import { isQuorateError } from "../../../core/errors.ts";
+import { isError } from "../../../core/is-error.ts";
 import type { Host } from "../../../core/recipes/client-port.ts";
 import { isPrerenderInterrupt } from "../../transport/uncached.ts";
 import { asksForWebSocket } from "./headers.ts";
@@ -13,7 +14,7 @@ export function failureResponse(host: Host, service: string, error: unknown): Re
   const hasNoInstance = isQuorateError(error);
   if (hasNoInstance && error.reason !== "nothingThere" && error.code !== "unavailable") throw error;
   const status = hasNoInstance ? 503 : 502;
-  const cause = error instanceof Error && error.cause instanceof Error ? ` (${error.cause.message})` : "";
+  const cause = isError(error) && isError(error.cause) ? ` (${error.cause.message})` : "";
   host.log?.("warn", `a request for the service ${JSON.stringify(service)} gets status ${status}: ${String(error)}${cause}`);
   return new Response(hasNoInstance ? "The service is unavailable.\n" : "The service has not responded.\n", { status });
 }
