@@ -199,6 +199,16 @@ test("sync prints the difference, removes only its own declarations, and keeps w
   expect(welcome).toHaveBeenCalledOnce();
 });
 
+test("sync prints the names that commands take, and returns those of the definitions", async () => {
+  const jobs = defineJobs({ nightly: job({ cron: "@daily" }, idle) }, { name: "shop", client: q, secret });
+  store.serve("https://app.test", jobs.fetch);
+  const lines: string[] = [];
+  const result = await store.run(jobs.sync({ url, log: (line) => void lines.push(line) }));
+  expect(lines).toEqual(["+ job shop.nightly", "+ schedule shop.nightly"]);
+  expect(await store.run(q.schedules.status("shop.nightly"))).not.toBeNull();
+  expect(result).toEqual({ added: ["job nightly", "schedule nightly"], changed: [], removed: [] });
+});
+
 test("sync changes nothing for another origin or another set of jobs, unless it is told to", async () => {
   const definitions = { a: job({}, idle) };
   await deploy(definitions);
