@@ -8,9 +8,12 @@ import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
 import { emptyStartLines } from "./cluster/empty-start.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { type ResolvedSettings, etcdVariables, unknownVariableWarnings } from "./config/config.ts";
+import { type MemberSettings, unknownVariableWarnings } from "./config/config.ts";
+import { EXEMPTIONS_FILE, recordExemptions } from "./config/exemptions.ts";
+import { settingsLog } from "./config/settings-log.ts";
 import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
+import { inheritOwner } from "./member-files.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
 import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
 import { packageCommit, packageVersion } from "./package-version.ts";
@@ -35,10 +38,25 @@ const REFRESH_MS = 10_000;
 /**
  * Runs a member until a signal or a failure ends the process.
  * @param reread reads the current settings again, for SIGHUP; throws ConfigError
- * @param warnings about the settings, to log first
+ * @param fallback provides other settings, with which to try again if the start fails
  * @throws ConfigError for invalid settings, before anything is started
  */
-export async function serve(settings: Settings, reread: () => ResolvedSettings, warnings: readonly string[] = []): Promise<void> {
+export async function serve(
+  resolved: MemberSettings,
+  reread: () => MemberSettings,
+  fallback?: (problem: string) => MemberSettings,
+): Promise<void> {
+  try {
+    await runMember(resolved, reread, fallback !== undefined);
+  } catch (error) {
+    if (!(error instanceof ConfigError) || fallback === undefined) throw error;
+    await runMember(fallback(error.message), reread, false);
+  }
+}
+
+/** See `serve`. @param hasFallback report every failed start as a ConfigError, instead of ending the process */
+async function runMember(resolved: MemberSettings, reread: () => MemberSettings, hasFallback: boolean): Promise<void> {
+  const { settings } = resolved;
   limitYoungGeneration();
   disableErrorStacks();
   const format = settings["log-format"];
@@ -46,11 +64,8 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   const isPlain = format === "plain" || format === "console" || (format === "auto" && outputs.isTerminal);
   const logger = createLogger(settings["log-level"], isPlain, settings["log-outputs"].join() === "default" ? undefined : outputs);
   exitOnBugs(logger);
-  for (const warning of warnings) logger.warn(warning);
+  for (const { level, message } of settingsLog(resolved)) logger[level](message);
   for (const warning of unknownVariableWarnings(process.env)) logger.warn(warning);
-  const { taken, ignored } = etcdVariables(process.env);
-  if (taken.length > 0) logger.info(`settings are taken from ${taken.join(", ")}; flags and variables with QUORATE_ take precedence`);
-  for (const one of ignored) logger.warn(`${one}; the variable is ignored`);
   // Joining can wait indefinitely, and the first process of a container ignores signals that have no handler.
   const abandonStart = (): never => process.exit(0);
   if (settings.join !== undefined) process.on("SIGTERM", abandonStart).on("SIGINT", abandonStart);
@@ -66,10 +81,13 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
     hasRootPassword = rootPassword !== undefined;
     server = await startServer(settings, { logger, rootPassword });
   } catch (error) {
+    process.off("SIGTERM", abandonStart).off("SIGINT", abandonStart);
     if (error instanceof ConfigError) throw error;
+    if (hasFallback) throw new ConfigError(explain(error, settings));
     logger.fatal({ failure: plain(error) }, explain(error, settings));
     process.exit(1);
   }
+  endExemptions(server.dataDirectory, resolved, logger);
   for (const { level, message } of emptyStart) logger[level](message);
   const refresh = (): void => {
     outputs.reopen();
@@ -111,15 +129,28 @@ export async function serve(settings: Settings, reread: () => ResolvedSettings, 
   module.flushCompileCache?.();
 }
 
+/** From now on, the member may ignore only the settings that it has ignored at this start. */
+function endExemptions(directory: string, { ignored }: MemberSettings, logger: Logger): void {
+  const path = join(directory, EXEMPTIONS_FILE);
+  try {
+    recordExemptions(directory, [...ignored.keys()]);
+    inheritOwner(path);
+  } catch (error) {
+    logger.warn(
+      `cannot write ${path}, so the next start may ignore settings of etcd instead of refusing them: ${(error as Error).message}`,
+    );
+  }
+}
+
 /** Returns a function that applies changed settings. It applies the log level, and logs which other changes need a restart. */
-function reloader(initial: Settings, reread: () => ResolvedSettings, logger: Logger): () => void {
+function reloader(initial: Settings, reread: () => MemberSettings, logger: Logger): () => void {
   let current = initial;
   return () => {
     let next: Settings;
     try {
-      const { settings, warnings } = reread();
-      for (const warning of warnings) logger.warn(warning);
-      next = settings;
+      const resolved = reread();
+      for (const { level, message } of settingsLog(resolved)) logger[level](message);
+      next = resolved.settings;
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error;
       logger.error(`cannot reload the settings, keeping the previous ones: ${error.message}`);

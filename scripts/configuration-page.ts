@@ -1,17 +1,18 @@
 /** Generates docs/reference/configuration.md from the schema of the settings: `node scripts/configuration-page.ts`. */
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
+import { type EtcdOnlyGroup, REFUSED, WITHOUT_EFFECT } from "../runtime-node/config/etcd-flags.ts";
 import { SETTING_NAMES, type SettingName, defaultOf, metaOf } from "../runtime-node/config/settings.ts";
 
 export const CONFIGURATION_PAGE = fileURLToPath(new URL("../docs/reference/configuration.md", import.meta.url));
 
 const HEAD = `# Server settings
 
-<!-- Made from runtime-node/config/settings.ts by \`npm run docs:generate\`; a test compares them. -->
+<!-- Made from runtime-node/config/settings.ts and etcd-flags.ts by \`npm run docs:generate\`; a test compares them. -->
 
 Give each setting of \`quorate serve\` as a flag (\`--data-dir DIR\`), a variable (\`QUORATE_DATA_DIR\`) or a line of a file (\`data-dir: DIR\`), in that order of precedence. A variable that overrides a different value in the file is logged. An image or a unit can replace a default with a variable such as \`QUORATE_DEFAULT_DATA_DIR\`, which [yields to all three](../operations/deployment.md#settings-ports-and-probes). An unknown or invalid setting stops the server with a message and exit code 2.
 
-Names and meanings follow [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). Its variables, such as \`ETCD_NAME\`, apply unless the \`QUORATE_\` variable is set, and its flags that only request what Quorate does anyway are accepted.
+Names and meanings follow [etcd](https://etcd.io/docs/v3.4/op-guide/configuration/). Its variables, such as \`ETCD_NAME\`, apply unless the \`QUORATE_\` variable is set. Its [other settings](#other-settings-of-etcd) are logged or refused.
 
 - Defaults are in parentheses. An asterisk marks settings that etcd lacks, and a dagger (†) those that must be the same on each member.
 - URLs are \`http://HOST:PORT\` or \`https://HOST:PORT\`. Several values are separated by commas.
@@ -19,7 +20,7 @@ Names and meanings follow [etcd](https://etcd.io/docs/v3.4/op-guide/configuratio
 
 ## Configuration file
 
-\`--config-file FILE\` reads YAML or JSON, in UTF-8 or UTF-16, also with etcd's sections \`client-transport-security\` and \`peer-transport-security\`:
+\`--config-file FILE\`, \`QUORATE_CONFIG_FILE\` or \`ETCD_CONFIG_FILE\` names a file in YAML or JSON, in UTF-8 or UTF-16. It may have etcd's sections, such as \`client-transport-security\`:
 
 \`\`\`yaml
 name: a
@@ -28,8 +29,26 @@ listen-client-urls: [https://0.0.0.0:2379]
 client-transport-security: { cert-file: /etc/quorate/server.pem, key-file: /etc/quorate/server.key }
 \`\`\`
 
+- etcd ignores all flags and variables if it has a file, but Quorate does not. The file in \`ETCD_CONFIG_FILE\` overrides the other \`ETCD_\` variables, and each conflict with it is logged. One that would lift its demand for certificates is refused.
+- Unlike in etcd, an unknown name is refused, because it may be a misspelled rule for access. An unknown variable is logged.
 - \`quorate serve --print-config\` prints the settings as such a file.
 - SIGHUP reloads the file and the certificates. A new \`log-level\` applies at once, other settings after a restart. An invalid file changes nothing, and an empty one is invalid.
+`;
+
+const OTHERS_HEAD = `## Other settings of etcd
+
+Each setting of etcd 3.4 to 3.7 that is not listed above is either refused or logged, in the same way as a flag, as a variable and in a file. An empty value counts as unset. Settings above that were experimental also keep their prefix \`experimental-\`.
+`;
+
+const EXEMPT = `### Members of earlier releases
+
+[Release 8](../operations/upgrade-notes.md#find-your-release) and earlier ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member with their data still starts, and logs an error for everything that it ignores:
+
+- It ignores the refused variables, and lines of that file with a refused or unknown name. Remove them.
+- It keeps its name, its data directory, its [cluster](#cluster) and [peer TLS](#peer-tls) settings, and the values of its \`ETCD_\` variables. The rest of the file applies, including addresses and certificates for clients.
+- If it cannot start with the file, it starts without it, so **access may be open**. Correct the file and restart the member. Once it has started with the file, it never starts without it.
+
+To apply the whole file, stop the member, move its data into the file's \`data-dir\`, remove the variables that contradict the file, and rename \`ETCD_CONFIG_FILE\` to \`QUORATE_CONFIG_FILE\`. In a cluster, first check that the file has the peer URLs that \`quorate member list\` shows.
 `;
 
 /** Value formats that are evident from the description, the default or the page's introduction. */
@@ -45,7 +64,14 @@ export function configurationPage(): string {
   for (const group of new Set(SETTING_NAMES.map((name) => metaOf(name).group))) {
     parts.push(`## ${group}\n`, ...SETTING_NAMES.filter((name) => metaOf(name).group === group).map(line), "");
   }
+  parts.push(OTHERS_HEAD, "### Refused\n", ...REFUSED.map(lineOfOthers), "");
+  parts.push("### Accepted without effect\n", ...WITHOUT_EFFECT.map(lineOfOthers), "", EXEMPT);
   return parts.join("\n");
+}
+
+function lineOfOthers({ names, reason, accepted }: EtcdOnlyGroup): string {
+  const exception = accepted.text === undefined ? "" : ` Accepted: ${accepted.text}.`;
+  return `- ${names.map((name) => `\`${name}\``).join(", ")}: ${reason}.${exception}`;
 }
 
 function line(name: SettingName): string {

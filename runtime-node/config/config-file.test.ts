@@ -142,10 +142,10 @@ describe("a settings file", () => {
   test.each([
     ["name: a\ndata-dri: x\n", "q.yaml line 2: data-dri is not a setting; did you mean data-dir?"],
     ["snapshot-count: many\n", 'q.yaml line 1: snapshot-count is "many"; expected a whole number'],
-    ["peer-transport-security:\n  cert: x\n", "q.yaml line 2: cert is not a setting; did you mean peer-cert-file?"],
+    ["peer-transport-security:\n  cert: x\n", "q.yaml line 2: cert is not a setting; did you mean cert-file?"],
     ["name: {a: 1}\n", "q.yaml line 1: name is invalid; expected text"],
-    ["wal-dir: a\nlogger: file\n", "q.yaml line 1: wal-dir is not supported: the storage differs from that of etcd"],
-    ["wal-dir: a\nlogger: file\n", "\nq.yaml line 2: logger is not supported: see --log-level"],
+    ["wal-dir: a\nproxy: on\n", "q.yaml line 1: wal-dir is not supported: the log is always in --data-dir"],
+    ["wal-dir: a\nproxy: on\n", "\nq.yaml line 2: proxy is not supported: members that only forward"],
     ["- name\n", "expected lines such as data-dir: /var/lib/quorate"],
     ["name: [a\n", "q.yaml line 2: "],
     ["name: a\nname: b\n", "q.yaml line 2: Map keys must be unique"],

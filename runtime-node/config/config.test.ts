@@ -4,18 +4,17 @@ import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { ConfigError } from "./config-error.ts";
 import {
   compactionPolicy,
-  etcdVariables,
   initialCluster,
   keepAliveTimes,
   minLeaseTtlSeconds,
   quotaBytes,
   readSettings,
+  resolveAll,
   unknownVariables,
   closestVariable,
 } from "./config.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
-import { whyUnsupported, withoutSatisfiedFlags } from "./etcd-flags.ts";
-import { SETTING_NAMES } from "./settings.ts";
+import { settingsLog } from "./settings-log.ts";
 
 const read = (flags: Record<string, unknown> = {}, environment: Record<string, string> = {}) => readSettings(flags, environment);
 const refusal = (flags: Record<string, unknown>, environment: Record<string, string> = {}): string => {
@@ -215,59 +214,20 @@ test.each([
   ["-1h", undefined],
 ])("parseDuration() of %s", (text, millis) => expect(parseDuration(text)).toBe(millis));
 
-test("etcd flags that match the server's behaviour are accepted", () => {
-  const refuse = (name: string): never => {
-    throw new Error(name);
-  };
-  const given = [
-    "--logger",
-    "zap",
-    "--name",
-    "a",
-    "-log-output=stderr",
-    "--client-cert-file=c.pem",
-    "--pre-vote",
-    "--data-dir=b",
-    "--metrics=extensive",
-    "--wal-dir=",
-  ];
-  expect(withoutSatisfiedFlags(given, refuse)).toEqual(["--name", "a", "--data-dir=b"]);
-  const ofLaterReleases = [
-    "--feature-gates=InitialCorruptCheck=true,CompactHashCheck=false,PriorityRequest=true",
-    "--experimental-initial-corrupt-check",
-    "--experimental-watch-progress-notify-interval=5s",
-    "-experimental-max-learners",
-    "2",
-    "--socket-reuse-address",
-    "--v2-deprecation=write-only",
-  ];
-  expect(withoutSatisfiedFlags(ofLaterReleases, refuse)).toEqual(["--watch-progress-notify-interval=5s", "-max-learners", "2"]);
-  for (const arg of [
-    "--logger=file",
-    "--proxy=on",
-    "--wal-dir=x",
-    "--enable-grpc-gateway=false",
-    "--feature-gates=SetMemberLocalAddr=true",
-    "--memory-mlock",
-  ])
-    expect(() => withoutSatisfiedFlags([arg], refuse)).toThrow(/^[a-z-]+$/);
-});
-
 test("variables of etcd are read where ours are not set", () => {
   const environment = {
     ETCD_NAME: "a",
     ETCD_SNAPSHOT_COUNT: "5",
     QUORATE_SNAPSHOT_COUNT: "6",
-    ETCD_WAL_DIR: "w",
     ETCD_LOGGER: "zap",
     ETCD_UPGRADE_HOLD: "1h",
     ETCD_EXPERIMENTAL_MAX_LEARNERS: "3",
   };
   expect(readSettings({}, environment)).toMatchObject({ name: "a", "snapshot-count": 6, "upgrade-hold": "72h", "max-learners": 3 });
-  expect(etcdVariables(environment)).toEqual({
-    taken: ["ETCD_NAME", "ETCD_EXPERIMENTAL_MAX_LEARNERS"],
-    ignored: [expect.stringContaining("ETCD_WAL_DIR: the storage differs")],
-  });
+  expect(settingsLog(resolveAll({ flags: {}, environment })).map(({ message }) => message)).toEqual([
+    expect.stringContaining("ETCD_LOGGER has no effect"),
+    expect.stringContaining("settings are taken from ETCD_NAME, ETCD_EXPERIMENTAL_MAX_LEARNERS;"),
+  ]);
 });
 
 test("a directory in a variable that releases before 0.2 did not read does not hide the data that they wrote", () => {
@@ -281,12 +241,6 @@ test("a directory in a variable that releases before 0.2 did not read does not h
   } finally {
     process.chdir(before);
   }
-});
-
-test("a flag of etcd is either a setting or refused with a reason", () => {
-  for (const name of SETTING_NAMES) expect(whyUnsupported(name)).toBeUndefined();
-  expect(whyUnsupported("pre-vote")).toContain("always on");
-  expect(whyUnsupported("no-such-flag")).toBeUndefined();
 });
 
 test("--initial-cluster must contain this member with its own addresses", () => {

@@ -1,11 +1,10 @@
 /**
  * Reads the settings from flags, environment variables and a file. Flags take precedence over variables, variables over the file, and the
  * file over defaults, including those of a deployment. An invalid value is refused with a message that names it and what is expected;
- * nothing is ignored.
+ * nothing is ignored without a log line.
  */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { closest, distance } from "fastest-levenshtein";
 import { toDotPath } from "zod/v4/core"; // `z.core` would pull the whole namespace and 50 locales into the bundle
 import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
 import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
@@ -15,7 +14,8 @@ import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/init
 import { ConfigError } from "./config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { defaultVariableOf, isDataInDefault, refuseOpenDefault } from "./deployment-defaults.ts";
-import { formerName, isSatisfied, whyUnsupported } from "./etcd-flags.ts";
+import { ETCD_ONLY_FLAGS, fateOf, formerName } from "./etcd-flags.ts";
+import { Exemptions } from "./exemptions.ts";
 import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
 import { withoutQuotes } from "./quotes.ts";
 import {
@@ -30,9 +30,10 @@ import {
   variableOf,
 } from "./settings.ts";
 import { sizeAdvice } from "./size.ts";
+import { didYouMean, suggestionFor } from "./suggestion.ts";
 
-/** Variables with our prefix that are not settings: those of benchmarks and tests, and the path of the settings file. */
-const OTHER_VARIABLES = /^QUORATE_((BENCH|TEST)_|CONFIG_FILE$)/;
+/** Variables with our prefix or etcd's that are not settings: those of benchmarks, tests, builds, and of commands that we start. */
+const OTHER_VARIABLES = /^(?:QUORATE_(?:BENCH|TEST)_|ETCD_(?:LOCK_|WATCH_|VERSION$|UNSUPPORTED_ARCH$))/;
 
 /** The content of a settings file, with values as on a command line. See config-file.ts. */
 export interface FileSettings {
@@ -41,6 +42,10 @@ export interface FileSettings {
   readonly locations: ReadonlyMap<SettingName, string>;
   /** Problems that are not errors, such as a file in which all lines are comments. */
   readonly warnings?: readonly string[];
+  /** A line for each setting of etcd that is accepted without effect. */
+  readonly notes?: readonly string[];
+  /** True for the file in `ETCD_CONFIG_FILE`, whose authors expect etcd to ignore its other variables. */
+  readonly overridesEtcdVariables?: boolean;
 }
 
 const NO_FILE: FileSettings = { values: {}, locations: new Map() };
@@ -51,6 +56,8 @@ export interface SettingInputs {
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: FileSettings | undefined;
+  /** Default: none. */
+  readonly exemptions?: Exemptions;
 }
 
 /** Settings, and how they came about. */
@@ -60,6 +67,14 @@ export interface ResolvedSettings<Name extends SettingName = SettingName> {
   readonly sources: ReadonlyMap<SettingName, string>;
   /** What the operator wrote, but does not apply. */
   readonly warnings: readonly string[];
+}
+
+/** All settings of a member. */
+export interface MemberSettings extends ResolvedSettings {
+  /** A line for each setting of etcd that is accepted without effect. */
+  readonly notes: readonly string[];
+  /** What would be refused or applied if the member were not exempt from it: the problem of each setting, by its name. */
+  readonly ignored: ReadonlyMap<string, string>;
 }
 
 /**
@@ -72,7 +87,9 @@ export function readSettings(flags: SettingInputs["flags"], environment: Setting
 }
 
 /** Like `readSettings`, with sources and warnings. */
-export function resolveAll(inputs: SettingInputs): ResolvedSettings {
+export function resolveAll(inputs: SettingInputs): MemberSettings {
+  const exemptions = inputs.exemptions ?? new Exemptions();
+  const notes = [...checkEtcdOnly(inputs, exemptions), ...(inputs.file?.notes ?? [])];
   const resolved = resolveSettings(inputs, SETTING_NAMES);
   const { settings, sources } = resolved;
   // These depend on several settings, so the schema cannot check them.
@@ -81,8 +98,33 @@ export function resolveAll(inputs: SettingInputs): ResolvedSettings {
   checkTiming(settings, sources.get("election-timeout"));
   checkBackups(settings, (name) => sources.get(name) ?? `--${name}`);
   refuseOpenDefault(settings, sources);
-  return resolved;
+  return { ...resolved, notes, ignored: exemptions.used };
 }
+
+/** Checks the flags and variables of etcd that are not applied. @returns a line for each accepted one @throws ConfigError for the others */
+function checkEtcdOnly({ flags, environment }: SettingInputs, exemptions: Exemptions): string[] {
+  const notes: string[] = [];
+  const problems: string[] = [];
+  for (const name of ETCD_ONLY_FLAGS) {
+    const flag = typeof flags[name] === "string" ? { value: flags[name], source: `--${name}` } : undefined;
+    const variables = PREFIXES.map((prefix) => readVariable(environment, prefix + upperName(name)));
+    for (const written of [flag, ...variables]) {
+      const fate = written && fateOf(name, written.value);
+      if (written === undefined || fate === undefined) continue;
+      const line = `${written.source} ${fate.text}`;
+      // Earlier releases refused the flags too.
+      const isExempt = fate.isRefused && written !== flag && exemptions.use(name, line);
+      if (!isExempt) (fate.isRefused ? problems : notes).push(line);
+    }
+  }
+  if (problems.length > 0) throw new ConfigError(problems.join("\n"));
+  return notes;
+}
+
+const PREFIXES = ["QUORATE_", "ETCD_"] as const;
+
+/** The name of a variable without its prefix. */
+const upperName = (name: string): string => name.toUpperCase().replaceAll("-", "_");
 
 /** Reads some settings and checks each by itself, so that the others cannot stop a command that does not use them. @throws ConfigError */
 export function resolveSettings<Name extends SettingName>(inputs: SettingInputs, names: readonly Name[]): ResolvedSettings<Name> {
@@ -107,14 +149,23 @@ interface Written<Value = string> {
 /** Applies the order of precedence to one setting. @returns undefined for the built-in default */
 function choose(name: SettingName, inputs: SettingInputs, warn: (warning: string) => void): Written<unknown> | undefined {
   const { flags, environment, file = NO_FILE } = inputs;
-  if (flags[name] !== undefined) return { value: flags[name], source: `--${name}` };
-  const variable = readVariable(environment, variableIn(environment, name));
   const inFile = file.values[name];
   const line = inFile === undefined ? undefined : { value: inFile, source: file.locations.get(name) ?? name };
+  const warnOfOverride = (winner: Written | undefined, loser: Written | undefined): void => {
+    if (winner === undefined || loser === undefined || isSameValue(name, winner.value, loser.value)) return;
+    warn(`${winner.source} overrides a different value in ${loser.source}`);
+  };
+  if (flags[name] !== undefined) {
+    // etcd would follow the file.
+    if (file.overridesEtcdVariables === true) warnOfOverride({ value: String(flags[name]), source: `--${name}` }, line);
+    return { value: flags[name], source: `--${name}` };
+  }
+  const variable = readVariable(environment, variableIn(environment, name));
   const byDefault = readVariable(environment, defaultVariableOf(name));
-  const isOverride = variable !== undefined && line !== undefined && !isSameValue(name, variable.value, line.value);
-  if (isOverride) warn(`${variable.source} overrides a different value in ${line.source}`);
-  const chosen = variable ?? line;
+  const isFileFirst = file.overridesEtcdVariables === true && variable?.source !== variableOf(name);
+  const [first, second] = isFileFirst ? [line, variable] : [variable, line];
+  warnOfOverride(first, second);
+  const chosen = first ?? second;
   if (chosen === undefined || standsForDefault(name, chosen.value)) return byDefault;
 
   const mayHaveMoved = name === "data-dir" && byDefault !== undefined && chosen.source !== variableOf(name);
@@ -123,9 +174,8 @@ function choose(name: SettingName, inputs: SettingInputs, warn: (warning: string
     warn(`${chosen.source} is ${chosen.value}, but the member's data is in ${byDefault.value}, which stays in use. ${remedy}`);
     return byDefault;
   }
-  if (variable === undefined) return line;
-  if (name === "data-dir") checkMoved(variable.source, environment[variable.source]!, variable.value);
-  return variable;
+  if (name === "data-dir" && chosen === variable) checkMoved(chosen.source, environment[chosen.source]!, chosen.value);
+  return chosen;
 }
 
 /** An empty variable counts as unset. */
@@ -164,13 +214,16 @@ function parseValues(given: Record<string, unknown>, source: ReadonlyMap<Setting
 }
 
 /** Settings that etcd ignores if empty, such as `--cert-file=$CERT` in a systemd unit without TLS. */
-const MAY_BE_EMPTY = /-file$|-allowed-(?:cn|hostname)$|^(?:listen-metrics-urls|listen-client-http-urls|cipher-suites|tls-max-version)$/;
-const MAY_BE_ZERO = /^(?:snapshot-count|auth-token-ttl)$/;
+const MAY_BE_EMPTY = [
+  /-file$|-allowed-(?:cn|hostname)$|^listen-(?:metrics|client-http)-urls$/,
+  /^(?:cors|host-whitelist|cipher-suites|tls-m(?:in|ax)-version|auto-compaction-.*|log-format|distributed-tracing-instance-id)$/,
+];
+const MAY_BE_ZERO = /^(?:snapshot-count|auth-token-ttl|max-concurrent-streams|self-signed-cert-validity)$/;
 
 /** Whether etcd treats this value as unset. */
 function standsForDefault(name: SettingName, value: unknown): boolean {
   if (metaOf(name).ours === true) return false;
-  return (value === "" && MAY_BE_EMPTY.test(name)) || (value === "0" && MAY_BE_ZERO.test(name));
+  return (value === "" && MAY_BE_EMPTY.some((pattern) => pattern.test(name))) || (value === "0" && MAY_BE_ZERO.test(name));
 }
 
 /** The variable that provides a setting: ours, or else etcd's. */
@@ -181,19 +234,9 @@ function variableIn(environment: Readonly<Record<string, string | undefined>>, n
 
 /** `--data-dir` is `ETCD_DATA_DIR`. Settings that were experimental have two. Empty for settings that etcd lacks. */
 function etcdVariablesOf(name: SettingName): string[] {
-  if (metaOf(name).ours === true) return [];
-  return [name, formerName(name)].flatMap((one) => (one === undefined ? [] : `ETCD_${one.toUpperCase().replaceAll("-", "_")}`));
-}
-
-/** How the server treats each etcd variable that is set, for the log. */
-export function etcdVariables(environment: Readonly<Record<string, string | undefined>>): { taken: string[]; ignored: string[] } {
-  const taken = SETTING_NAMES.map((name) => variableIn(environment, name)).filter((name) => name.startsWith("ETCD_"));
-  const ignored = Object.entries(environment).flatMap(([variable, value = ""]) => {
-    const name = variable.startsWith("ETCD_") ? variable.slice("ETCD_".length).toLowerCase().replaceAll("_", "-") : "";
-    const reason = whyUnsupported(name);
-    return reason === undefined || isSatisfied(name, value) ? [] : [`${variable}: ${reason}`];
-  });
-  return { taken, ignored };
+  // Earlier releases read ETCD_HTTP_FAST_PATH.
+  if (metaOf(name).ours && name !== "http-fast-path") return [];
+  return [name, formerName(name)].flatMap((one) => (one === undefined ? [] : `ETCD_${upperName(one)}`));
 }
 
 /** @throws ConfigError if a release before 0.2 has used another directory with the same variables */
@@ -240,26 +283,36 @@ export function minLeaseTtlSeconds(settings: Settings): number {
   return Math.ceil((1.5 * settings["election-timeout"]) / 1000);
 }
 
-const settingVariables = (): string[] => [...SETTING_NAMES.map(variableOf), ...SETTING_NAMES.map(defaultVariableOf)];
+/** All variables that configure a member. */
+function knownVariables(): string[] {
+  const withBothPrefixes = [...ETCD_ONLY_FLAGS, "config-file"].flatMap((name) => PREFIXES.map((prefix) => prefix + upperName(name)));
+  const ofSettings = SETTING_NAMES.flatMap((name) => [variableOf(name), defaultVariableOf(name), ...etcdVariablesOf(name)]);
+  return [...ofSettings, ...withBothPrefixes, "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
+}
 
-/** Names of variables that have our prefix but are not settings: probably typing errors. */
+const prefixOf = (variable: string): string | undefined => PREFIXES.find((prefix) => variable.startsWith(prefix));
+
+/** Names of variables that have our prefix or etcd's, but are not settings: probably typing errors. */
 export function unknownVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
-  const known = new Set([...settingVariables(), ...CLIENT_VARIABLES]);
-  return Object.keys(environment).filter((name) => name.startsWith("QUORATE_") && !known.has(name) && !OTHER_VARIABLES.test(name));
+  const known = new Set([...knownVariables(), ...CLIENT_VARIABLES]);
+  return Object.keys(environment).filter((name) => prefixOf(name) !== undefined && !known.has(name) && !OTHER_VARIABLES.test(name));
 }
 
 /** The variable that was probably meant. Undefined if none is similar, as for variables that Kubernetes sets. */
 export function closestVariable(name: string): string | undefined {
-  const nearest = closest(name, settingVariables());
-  return distance(name, nearest) <= 2 ? nearest : undefined;
+  const prefix = prefixOf(name) ?? "";
+  const typed = name.slice(prefix.length);
+  const known = knownVariables();
+  const ours = `QUORATE_${typed}`;
+  if (ours !== name && known.includes(ours)) return ours;
+  const others = known.filter((one) => one.startsWith(prefix)).map((one) => one.slice(prefix.length));
+  const meant = suggestionFor(typed, others);
+  return meant === undefined ? undefined : prefix + meant;
 }
 
 /** A warning for each of `unknownVariables`. */
 export function unknownVariableWarnings(environment: SettingInputs["environment"]): string[] {
-  return unknownVariables(environment).map((name) => {
-    const meant = closestVariable(name);
-    return `${name} is not a setting and is ignored${meant === undefined ? "" : `; did you mean ${meant}?`}`;
-  });
+  return unknownVariables(environment).map((name) => `${name} is not a setting and is ignored${didYouMean(closestVariable(name))}`);
 }
 
 /** Maximum size of keys, values and history, in bytes. @param fitting the default, derived from the available memory */

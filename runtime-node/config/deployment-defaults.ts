@@ -34,7 +34,7 @@ export function isDataInDefault(byDefault: string, configured: string, source: s
 }
 
 /** The settings that require a certificate from those who connect to each kind of address. */
-const CERTIFICATE_RULES = [
+export const CERTIFICATE_RULES = [
   ["listen-client-urls", ["client-cert-auth", "trusted-ca-file"]],
   ["listen-peer-urls", ["peer-client-cert-auth", "peer-trusted-ca-file"]],
 ] as const;

@@ -1,83 +1,156 @@
 /**
- * Flags of etcd 3.4 to 3.7 that are not settings here, because the feature does not exist or does not apply. A value that matches the
- * server's fixed behaviour is accepted. Others are refused with the reason, so that no setting is silently ignored. Source of the names:
- * https://etcd.io/docs/v3.4/op-guide/configuration/ and `etcd --help` of the later releases
+ * The settings of etcd 3.4 to 3.7 that are not applied here. A value is accepted with a log line if it cannot matter, and refused otherwise,
+ * whether it comes from a flag, a variable or a file. Nothing that affects access, the place of the data or the members is accepted.
  */
 import type { SettingName } from "./settings.ts";
 
-/** Any value is accepted: the flag only tunes etcd's internals, and affects neither durability nor clients. */
-const ANY = /^/;
-const TRUE = /^(?:1|t|true)$/i;
-const FALSE = /^(?:0|f|false)$/i;
-/** No value is accepted. */
-const NONE = /(?!)/;
-
-const CLUSTER = "this implementation of Raft has no such setting (pre-votes are always on)";
-const CHECKS = "members compare their states once a minute";
-const PROXY = "members that only forward requests are not available yet";
-const DISCOVERY = "discovery services are not available yet; use --initial-cluster";
-const STORAGE = "the storage differs from that of etcd and has no such setting";
-const LOGGING = "see --log-level, --log-format and --log-outputs";
-const SAN = "the address of a connecting member is never compared with its certificate";
-const NOT_LOCKED = "memory is not locked; turn swap off instead";
-
-/** Why flags are refused, the values that are accepted all the same, and the flags. */
-const ROWS: readonly (readonly [reason: string, met: RegExp, names: string])[] = [
-  ["etcd has removed it; use --trusted-ca-file and --peer-trusted-ca-file", NONE, "ca-file peer-ca-file"],
-  [SAN, TRUE, "peer-skip-client-san-verification experimental-peer-skip-client-san-verification"],
-  ["the JSON gateway makes no connections of its own and needs no certificate", ANY, "client-cert-file client-key-file"],
-  [CLUSTER, ANY, "pre-vote initial-election-tick-advance max-snapshots max-wals raft-read-timeout raft-write-timeout"],
-  [CLUSTER, ANY, "snapshot-catchup-entries experimental-snapshot-catchup-entries"],
-  ["connections to other members leave from the address that the system chooses", FALSE, "experimental-set-member-localaddr"],
-  [CHECKS, ANY, "experimental-initial-corrupt-check corrupt-check-time experimental-corrupt-check-time compact-hash-check-time"],
-  [CHECKS, ANY, "experimental-compact-hash-check-enabled experimental-compact-hash-check-time"],
-  [PROXY, /^off$/i, "proxy"],
-  [PROXY, ANY, "proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout"],
-  [DISCOVERY, NONE, "discovery discovery-srv discovery-srv-name discovery-proxy discovery-endpoints discovery-token discovery-user"],
-  [DISCOVERY, NONE, "discovery-password discovery-cert discovery-key discovery-cacert"],
-  [DISCOVERY, ANY, "discovery-fallback discovery-dial-timeout discovery-request-timeout discovery-keepalive-time"],
-  [DISCOVERY, ANY, "discovery-keepalive-timeout discovery-insecure-transport discovery-insecure-skip-tls-verify"],
-  ["passwords are hashed with scrypt at a fixed cost", ANY, "bcrypt-cost"],
-  [STORAGE, NONE, "wal-dir experimental-enable-v2v3"],
-  ["every write is durable before it is acknowledged", ANY, "unsafe-no-fsync"],
-  [STORAGE, ANY, "backend-batch-limit backend-batch-interval backend-bbolt-freelist-type experimental-backend-bbolt-freelist-type"],
-  [STORAGE, ANY, "compaction-batch-limit compaction-sleep-interval bootstrap-defrag-threshold-megabytes downgrade-check-time"],
-  [STORAGE, ANY, "experimental-compaction-batch-limit experimental-compaction-sleep-interval experimental-downgrade-check-time"],
-  [STORAGE, ANY, "experimental-bootstrap-defrag-threshold-megabytes experimental-txn-mode-write-with-shared-buffer"],
-  ["leases always keep their remaining time", ANY, "experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist"],
-  ["defragmentation interrupts no calls", ANY, "experimental-stop-grpc-service-on-defrag"],
-  [NOT_LOCKED, FALSE, "memory-mlock experimental-memory-mlock"],
-  ["v2 is served from the same keys as v3, so there is no separate v2 data to discard: see --enable-v2", ANY, "v2-deprecation"],
-  ["two processes cannot share a port", FALSE, "socket-reuse-port"],
-  ["a port can always be used again at once", ANY, "socket-reuse-address"],
-  [LOGGING, /^(?:zap|capnslog)$/i, "logger"],
-  ["use --log-outputs", /^(?:default|stderr)$/i, "log-output"],
-  ["use --log-level", FALSE, "debug"],
-  ["let logrotate move the file: a new one is opened then", FALSE, "enable-log-rotation"],
-  [LOGGING, ANY, "log-package-levels log-rotation-config-json disable-log-sampling"],
-  ["metrics and traces report request durations", ANY, "warning-apply-duration warning-unary-request-duration"],
-  ["metrics and traces report request durations", ANY, "experimental-warning-apply-duration experimental-warning-unary-request-duration"],
-  ["use Node's own --cpu-prof or --inspect instead", ANY, "enable-pprof"],
-  ["the JSON gateway is always on", TRUE, "enable-grpc-gateway"],
-  ["the metrics are always complete", /^(?:basic|extensive)$/i, "metrics"],
-  ["only gates for what the server does anyway are accepted", gates(), "feature-gates"],
-];
-
-/** A list of `GATE=BOOL` whose value makes no difference here. */
-function gates(): RegExp {
-  const any = "AllAlpha|AllBeta|CompactHashCheck|InitialCorruptCheck|LeaseCheckpoint|LeaseCheckpointPersist";
-  const gate = `(?:(?:${any}|StopGRPCServiceOnDefrag|TxnModeWriteWithSharedBuffer|FastLeaseKeepAlive|PriorityRequest)=\\w+|SetMemberLocalAddr=false)`;
-  return new RegExp(`^${gate}(?:,${gate})*$`, "i");
+/** The values of a setting that are accepted. */
+interface Accepted {
+  readonly pattern: RegExp;
+  /** For the manual. Undefined for all values, and for none. */
+  readonly text?: string;
 }
 
-const FLAGS: ReadonlyMap<string, { readonly reason: string; readonly met: RegExp }> = new Map(
-  ROWS.flatMap(([reason, met, names]) => names.split(" ").map((name) => [name, { reason, met }] as const)),
+/** All values: the setting only tunes etcd's internals or logs, or belongs to a feature that is refused. */
+const ANY: Accepted = { pattern: /^/ };
+const NONE: Accepted = { pattern: /(?!)/ };
+const TRUE: Accepted = { pattern: /^(?:1|t|true|y|yes|on)$/i, text: "true" };
+const FALSE: Accepted = { pattern: /^(?:0|f|false|n|no|off)$/i, text: "false" };
+
+const oneOf = (...words: string[]): Accepted => ({ pattern: new RegExp(`^(?:${words.join("|")})$`, "i"), text: words.join(" or ") });
+
+/** A list of `GATE=BOOL` whose values make no difference here. */
+function gates(): Accepted {
+  const harmless = [
+    "AllAlpha|AllBeta|CompactHashCheck|InitialCorruptCheck|LeaseCheckpoint|LeaseCheckpointPersist",
+    "StopGRPCServiceOnDefrag|TxnModeWriteWithSharedBuffer|FastLeaseKeepAlive|PriorityRequest",
+  ].join("|");
+  const gate = String.raw`\s*(?:(?:${harmless})\s*=\s*\w+|SetMemberLocalAddr\s*=\s*(?:0|f|false))\s*`;
+  return { pattern: new RegExp(`^${gate}(?:,${gate})*,?$`, "i"), text: "gates of etcd other than SetMemberLocalAddr=true" };
+}
+
+const PROXY = "members that only forward requests are not available yet";
+const DISCOVERY = "discovery services are not available yet; use --initial-cluster";
+
+/** Settings with the same fate. */
+export interface EtcdOnlyGroup {
+  /** Why they are not applied. Follows "has no effect:" or "is not supported:". */
+  readonly reason: string;
+  readonly accepted: Accepted;
+  readonly names: readonly string[];
+}
+
+/** @param lines names, separated by spaces */
+const group = (reason: string, accepted: Accepted, ...lines: string[]): EtcdOnlyGroup => ({
+  reason,
+  accepted,
+  names: lines.flatMap((line) => line.split(" ")),
+});
+
+/** Accepted with any value. */
+export const WITHOUT_EFFECT: readonly EtcdOnlyGroup[] = [
+  group("pre-votes are always on", ANY, "pre-vote"),
+  group(
+    "this implementation of Raft has no such setting",
+    ANY,
+    "initial-election-tick-advance raft-read-timeout raft-write-timeout",
+    "snapshot-catchup-entries experimental-snapshot-catchup-entries experimental-snapshot-catch-up-entries",
+  ),
+  group(
+    "the storage differs from that of etcd and has no such setting",
+    ANY,
+    "max-snapshots max-wals backend-batch-limit backend-batch-interval backend-bbolt-freelist-type",
+    "compaction-batch-limit compaction-sleep-interval bootstrap-defrag-threshold-megabytes",
+    "experimental-backend-bbolt-freelist-type experimental-compaction-batch-limit experimental-compaction-sleep-interval",
+    "experimental-bootstrap-defrag-threshold-megabytes experimental-txn-mode-write-with-shared-buffer",
+  ),
+  group("every write is durable before it is acknowledged", ANY, "unsafe-no-fsync"),
+  group(
+    "members compare their states once a minute",
+    ANY,
+    "corrupt-check-time compact-hash-check-time experimental-initial-corrupt-check experimental-corrupt-check-time",
+    "experimental-compact-hash-check-enabled experimental-compact-hash-check-time",
+  ),
+  group(
+    "a cluster never has members that run etcd",
+    ANY,
+    "next-cluster-version-compatible downgrade-check-time experimental-downgrade-check-time",
+  ),
+  group(
+    "leases always keep their remaining time",
+    ANY,
+    "experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist",
+  ),
+  group("defragmentation interrupts no calls", ANY, "experimental-stop-grpc-service-on-defrag"),
+  group("v2 is served from the same keys as v3, so there is no separate v2 data to discard; see --enable-v2", ANY, "v2-deprecation"),
+  group("a port can be used again as soon as its member has stopped, but not earlier", ANY, "socket-reuse-address socket-reuse-port"),
+  group("passwords are hashed with scrypt at a fixed cost", ANY, "bcrypt-cost"),
+  group("the JSON gateway makes no connections of its own and needs no certificate", ANY, "client-cert-file client-key-file"),
+  group("the address of a client is never compared with its certificate", ANY, "skip-client-san-verification"),
+  group(
+    "see --log-level, --log-format and --log-outputs",
+    ANY,
+    "logger debug log-output log-package-levels log-rotation-config-json disable-log-sampling",
+  ),
+  group("the metrics are always complete", ANY, "metrics"),
+  group(
+    "metrics and traces report request durations",
+    ANY,
+    "warning-apply-duration warning-unary-request-duration experimental-warning-apply-duration experimental-warning-unary-request-duration",
+  ),
+  group("use Node's own --cpu-prof or --inspect instead", ANY, "enable-pprof"),
+  group("it is meant for Go programs that embed etcd", ANY, "grpc-additional-server-options"),
+  group(
+    "it only tunes etcd's proxy",
+    ANY,
+    "proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout",
+  ),
+  group(
+    "it only applies to a discovery service",
+    ANY,
+    "discovery-fallback discovery-proxy discovery-srv-name discovery-user discovery-password discovery-cert discovery-key discovery-cacert",
+    "discovery-dial-timeout discovery-request-timeout discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport",
+    "discovery-insecure-skip-tls-verify discovery-server-name discovery-max-request-bytes discovery-max-recv-bytes",
+  ),
+  group(
+    "it is obsolete, and etcd ignores it too",
+    ANY,
+    "cluster-active-size cluster-remove-delay cluster-sync-interval force max-result-buffer max-retry-attempts",
+    "peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv",
+  ),
+];
+
+/** Refused, except for values that describe what the server does anyway. */
+export const REFUSED: readonly EtcdOnlyGroup[] = [
+  group("the log is always in --data-dir; put that directory on the disk for the log", NONE, "wal-dir"),
+  group(DISCOVERY, NONE, "discovery discovery-srv discovery-endpoints discovery-token"),
+  group(PROXY, oneOf("off"), "proxy"),
+  group("v2 is served from the same keys as v3, without a prefix", NONE, "experimental-enable-v2v3"),
+  group("the JSON gateway is always on", TRUE, "enable-grpc-gateway"),
+  group(
+    "the address of a connecting member is never compared with its certificate; see --peer-cert-allowed-hostname",
+    TRUE,
+    "peer-skip-client-san-verification experimental-peer-skip-client-san-verification",
+  ),
+  group("connections to other members leave from the address that the system chooses", FALSE, "experimental-set-member-localaddr"),
+  group("there are no feature gates, and the system chooses the address from which a member connects", gates(), "feature-gates"),
+  group("memory is not locked; turn swap off instead", FALSE, "memory-mlock experimental-memory-mlock"),
+  group("log files are not rotated; let logrotate move them", FALSE, "enable-log-rotation"),
+  group("etcd has removed it; use --trusted-ca-file and --peer-trusted-ca-file", NONE, "ca-file peer-ca-file"),
+  group("etcd has removed it; use --config-file", NONE, "config"),
+];
+
+const GROUP_OF: ReadonlyMap<string, EtcdOnlyGroup> = new Map(
+  [...WITHOUT_EFFECT, ...REFUSED].flatMap((one) => one.names.map((name) => [name, one] as const)),
 );
 
-/** The flags that are accepted with some value, if only an empty one. */
-export const ETCD_ONLY_FLAGS: readonly string[] = [...FLAGS.keys()];
+/** The names of all settings in this file. */
+export const ETCD_ONLY_FLAGS: readonly string[] = [...GROUP_OF.keys()];
 
-/** Boolean flags. As in Go, they take a value only after `=`. */
+/** Whether etcd has a setting of this name that is not applied here. */
+export const isEtcdOnly = (name: string): boolean => GROUP_OF.has(name);
+
+/** Boolean flags, and those that etcd ignores. */
 const SWITCHES: ReadonlySet<string> = new Set(
   [
     "pre-vote initial-election-tick-advance unsafe-no-fsync debug enable-log-rotation disable-log-sampling enable-pprof enable-grpc-gateway",
@@ -85,20 +158,29 @@ const SWITCHES: ReadonlySet<string> = new Set(
     "discovery-insecure-skip-tls-verify experimental-memory-mlock experimental-peer-skip-client-san-verification",
     "experimental-initial-corrupt-check experimental-compact-hash-check-enabled experimental-enable-lease-checkpoint",
     "experimental-enable-lease-checkpoint-persist experimental-set-member-localaddr experimental-stop-grpc-service-on-defrag",
-    "experimental-txn-mode-write-with-shared-buffer",
+    "experimental-txn-mode-write-with-shared-buffer next-cluster-version-compatible skip-client-san-verification",
+    "cluster-active-size cluster-remove-delay cluster-sync-interval force max-result-buffer max-retry-attempts",
+    "peer-heartbeat-interval peer-election-timeout retry-interval snapshot v vv",
   ].flatMap((names) => names.split(" ")),
 );
 
-/** Why a flag of etcd is not supported; undefined for other names. @param name without dashes */
-export function whyUnsupported(name: string): string | undefined {
-  return FLAGS.get(name)?.reason;
+/** Whether a flag of this file needs no value. */
+export const isSwitch = (name: string): boolean => SWITCHES.has(name);
+
+/** What happens to a value that is not applied. */
+export interface Fate {
+  readonly isRefused: boolean;
+  /** Completes a sentence that begins with the flag, variable or line. It never has the value, which may be a password. */
+  readonly text: string;
 }
 
-/** Whether the server's behaviour already satisfies this flag. Always true for an empty value. @param name without dashes */
-export function isSatisfied(name: string, value: string): boolean {
+/** @param name one of `ETCD_ONLY_FLAGS` @returns undefined for an empty value, which counts as unset */
+export function fateOf(name: string, value: string): Fate | undefined {
   const plain = value.trim();
-  const flag = FLAGS.get(name);
-  return flag !== undefined && (plain === "" || flag.met.test(plain));
+  if (plain === "") return undefined;
+  const { reason, accepted } = GROUP_OF.get(name)!;
+  const isRefused = !accepted.pattern.test(plain);
+  return { isRefused, text: `${isRefused ? "is not supported" : "has no effect"}: ${reason}` };
 }
 
 const EXPERIMENTAL = "experimental-";
@@ -114,24 +196,4 @@ export function presentName(name: string): string {
 /** The prefixed name of a setting that had one; undefined for the others. */
 export function formerName(name: SettingName): string | undefined {
   return ONCE_EXPERIMENTAL.test(name) ? EXPERIMENTAL + name : undefined;
-}
-
-/**
- * Removes flags that the server already satisfies, and maps former flag names to current ones.
- * @param refuse called for an unsupported flag
- */
-export function withoutSatisfiedFlags(args: readonly string[], refuse: (name: string, reason: string) => never): string[] {
-  const left: string[] = [];
-  for (let at = 0; at < args.length; at++) {
-    const [, dashes = "", name = "", after] = /^(--?)([a-z][a-z0-9-]*)(?:=([^]*))?$/.exec(args[at]!) ?? [];
-    const reason = whyUnsupported(name);
-    if (reason === undefined) {
-      const present = presentName(name);
-      left.push(present === name ? args[at]! : `${dashes}${present}${after === undefined ? "" : `=${after}`}`);
-      continue;
-    }
-    const value = after ?? (SWITCHES.has(name) ? "true" : (args[++at] ?? ""));
-    if (!isSatisfied(name, value)) refuse(name, reason);
-  }
-  return left;
 }

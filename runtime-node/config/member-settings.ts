@@ -1,13 +1,20 @@
 /** Finds the settings of the member on this machine. Every command that acts on a member's files uses it, so that all agree with `serve`. */
 import { type Command, Option } from "commander";
-import type { FileSettings, SettingInputs } from "./config.ts";
+import type { readConfigFile } from "./config-file.ts";
+import { type SettingInputs, readVariable } from "./config.ts";
+import { ETCD_FILE_VARIABLE, exemptionsOf, withEtcdFile } from "./etcd-file.ts";
+import { ETCD_ONLY_FLAGS } from "./etcd-flags.ts";
 import { withoutQuotes } from "./quotes.ts";
 import { SETTING_NAMES } from "./settings.ts";
 
-/** The path of the settings file, from `--config-file` or its variable. */
-export function configFileOf(command: Command): string | undefined {
+/** The path of the settings file, from `--config-file` or one of its variables. */
+export function configFileOf(command: Command, environment: SettingInputs["environment"] = process.env): string | undefined {
+  return ownFileOf(command, environment) ?? readVariable(environment, ETCD_FILE_VARIABLE)?.value.trim();
+}
+
+function ownFileOf(command: Command, environment: SettingInputs["environment"]): string | undefined {
   const flag = command.getOptionValue("configFile") as string | undefined;
-  const path = flag ?? withoutQuotes(process.env["QUORATE_CONFIG_FILE"] ?? "");
+  const path = flag ?? withoutQuotes(environment["QUORATE_CONFIG_FILE"] ?? "");
   return path === "" ? undefined : path;
 }
 
@@ -16,12 +23,23 @@ export function configFileOf(command: Command): string | undefined {
  * @param readFile `readConfigFile`, which a caller need not load if there is no file
  * @throws ConfigError for an invalid file
  */
-export function inputsOf(command: Command, readFile: ((path: string) => FileSettings) | undefined): SettingInputs {
+export function inputsOf(
+  command: Command,
+  readFile: typeof readConfigFile | undefined,
+  environment: SettingInputs["environment"] = process.env,
+): SettingInputs {
   const flags: Record<string, unknown> = {};
-  for (const name of SETTING_NAMES) {
+  for (const name of [...SETTING_NAMES, ...ETCD_ONLY_FLAGS]) {
     const attribute = new Option(`--${name}`).attributeName();
     if (command.getOptionValueSource(attribute) === "cli") flags[name] = command.getOptionValue(attribute);
   }
-  const path = configFileOf(command);
-  return { flags, environment: process.env, file: path === undefined ? undefined : readFile!(path) };
+  const own = ownFileOf(command, environment);
+  const ofEtcd = readVariable(environment, ETCD_FILE_VARIABLE)?.value.trim();
+  if (own === undefined && ofEtcd !== undefined) return withEtcdFile({ flags, environment }, ofEtcd, readFile!);
+
+  const file = own === undefined ? undefined : readFile!(own);
+  const overridden =
+    ofEtcd === undefined || ofEtcd === own ? [] : [`${own} is read instead of ${ofEtcd}, the file in ${ETCD_FILE_VARIABLE}`];
+  const inputs = { flags, environment, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
+  return { ...inputs, exemptions: exemptionsOf(inputs) };
 }

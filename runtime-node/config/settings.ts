@@ -331,6 +331,7 @@ const OURS: ReadonlySet<string> = new Set([
   "max-connections",
   "audit-log",
   "gateway-release",
+  "http-fast-path",
   ...Object.keys(SETTINGS.Backups),
 ]);
 

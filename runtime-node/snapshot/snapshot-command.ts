@@ -191,7 +191,8 @@ async function restore(command: Command, file: string): Promise<void> {
   const { readConfigFile } = await import("../config/config-file.ts");
   const { resolveSettings, unknownVariableWarnings } = await import("../config/config.ts");
   const { inputsOf } = await import("../config/member-settings.ts");
-  const { MemberFileSystem } = await import("../member-files.ts");
+  const { EXEMPTIONS_FILE, recordExemptions } = await import("../config/exemptions.ts");
+  const { MemberFileSystem, inheritOwner } = await import("../member-files.ts");
   const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
   const { drillWarnings, failureWarnings, targetWarnings } = await import("./restore-warnings.ts");
 
@@ -231,6 +232,9 @@ async function restore(command: Command, file: string): Promise<void> {
     // The settings contradict each other, which only restoreSnapshot() notices.
     throw isQuorateError(error) && error.reason === "notMember" ? new ConfigError(error.message) : error;
   });
+  // Otherwise the data would pass for that of an earlier release, whose member may start without its settings file.
+  recordExemptions(restored.directory, []);
+  inheritOwner(join(restored.directory, EXEMPTIONS_FILE));
   const advice = [...ownerAdvice(restored.directory), ...startAdvice(restored.directory, flags, resolved)];
   console.log([...report(restored, members, flags), ...advice].join("\n"));
   printWarnings(targetWarnings(restored.directory, inputs));

@@ -46,6 +46,12 @@ test("a restore reads variables, their settings file and defaults, and overwrite
   });
 });
 
+test("a restored member does not start without the file in ETCD_CONFIG_FILE", async () => {
+  await restore();
+  const started = await quorate({ ETCD_CONFIG_FILE: join(folder, "none.yml") }, "serve", "--data-dir", data, "--print-config");
+  expect(started).toMatchObject({ code: 2, stderr: expect.stringContaining("cannot read ETCD_CONFIG_FILE") });
+});
+
 test("a founder that was restored without its settings refuses every start", async () => {
   const { stdout } = await restore();
   const alone = { "data-dir": data, "listen-client-urls": [], "listen-peer-urls": ["http://127.0.0.1:0"] };

@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { PATH } from "../helpers/etcdctl.ts";
 import { freePort } from "../helpers/free-port.ts";
+import { expectFlagsKnown } from "../differential/etcd-help.ts";
 import { GO_BUILD_MS, etcdProgram } from "../helpers/go-program.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -27,6 +28,11 @@ describe("etcdctl 3.7", () => {
     const [wrapper, ...others] = PATH.split(":");
     return expectSame(script, { program, env: { PATH: [wrapper, dirname(program), ...others].join(":") } });
   };
+
+  test("the table of settings has all flags of etcd", (context) => {
+    if (missing !== undefined) return context.skip(missing);
+    expectFlagsKnown(program);
+  });
 
   test("put, get, del and txn", async (context) => {
     if (missing !== undefined) return context.skip(missing);

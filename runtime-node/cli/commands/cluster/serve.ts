@@ -1,9 +1,11 @@
 /** `quorate serve`: parses the settings of a member from flags, and runs it. */
 import { Command, Option } from "commander";
-import { ConfigError } from "../../../config/config-error.ts";
-import { type ResolvedSettings, resolveAll } from "../../../config/config.ts";
-import { withoutSatisfiedFlags } from "../../../config/etcd-flags.ts";
+import { type MemberSettings, resolveAll } from "../../../config/config.ts";
+import { withoutEtcdFile } from "../../../config/etcd-file.ts";
+import { ETCD_ONLY_FLAGS, isSwitch, presentName } from "../../../config/etcd-flags.ts";
+import { WHOLE_FILE } from "../../../config/exemptions.ts";
 import { configFileOf, inputsOf } from "../../../config/member-settings.ts";
+import { settingsLog } from "../../../config/settings-log.ts";
 import { SETTING_NAMES, type SettingName, type Settings, defaultOf, isBoolean, metaOf, variableOf } from "../../../config/settings.ts";
 
 export const SERVE_EXAMPLES = `
@@ -21,21 +23,26 @@ export function command(): Command {
   command.configureHelp({ optionDescription: (option) => option.description });
   command.option(
     "--config-file <FILE>",
-    "Settings file in YAML or JSON. Flags and variables take precedence over it. (QUORATE_CONFIG_FILE)",
+    "Settings file in YAML or JSON. Flags and variables take precedence over it. (QUORATE_CONFIG_FILE, ETCD_CONFIG_FILE)",
   );
   command.option("--print-config", "Print all settings in the format of the settings file, and exit.");
   for (const name of SETTING_NAMES) command.addOption(optionOf(name));
+  for (const name of ETCD_ONLY_FLAGS) command.addOption(etcdOptionOf(name));
   command.addHelpText("after", SERVE_EXAMPLES);
   command.action(async () => {
     const readFile = configFileOf(command) === undefined ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
-    const read = (): ResolvedSettings => resolveAll(inputsOf(command, readFile));
-    const { settings, warnings } = read();
+    const inputs = inputsOf(command, readFile);
+    const resolved = resolveAll(inputs);
     if (command.getOptionValue("printConfig") === true) {
-      for (const warning of warnings) console.error(`quorate: ${warning}`);
-      return printConfig(settings);
+      for (const { message } of settingsLog(resolved)) console.error(`quorate: ${message}`);
+      return printConfig(resolved.settings);
     }
     const { serve } = await import("../../../serve.ts");
-    await serve(settings, read, warnings);
+    const reread = (): MemberSettings => resolveAll(inputsOf(command, readFile));
+    // Only a start shows whether the file's certificates and addresses can be used.
+    const mayIgnoreFile = inputs.file?.overridesEtcdVariables === true && inputs.exemptions?.allows(WHOLE_FILE) === true;
+    const withoutFile = (problem: string): MemberSettings => resolveAll(withoutEtcdFile(inputs, problem));
+    await serve(resolved, reread, mayIgnoreFile ? withoutFile : undefined);
   });
   return command;
 }
@@ -46,13 +53,19 @@ async function printConfig(settings: Settings): Promise<void> {
   process.stdout.write(stringify(settings));
 }
 
-/** Accepts flags with a single dash, as Go does. @throws ConfigError for a flag of etcd that is not supported */
+/** Accepts flags with a single dash, as Go does, and under the names that they had in earlier releases of etcd. */
 export function serveArguments(given: readonly string[]): string[] {
-  const names = new Set<string>([...SETTING_NAMES, "config-file"]);
-  const args = withoutSatisfiedFlags(given, (name, reason) => {
-    throw new ConfigError(`--${name} is not supported: ${reason}`);
+  const names = new Set<string>([...SETTING_NAMES, ...ETCD_ONLY_FLAGS, "config-file"]);
+  return given.map((arg) => {
+    const [, name = "", value = ""] = /^--?([a-z][a-z0-9-]*)(=[^]*)?$/.exec(arg) ?? [];
+    return names.has(presentName(name)) ? `--${presentName(name)}${value}` : arg;
   });
-  return args.map((arg) => (/^-[a-z]/.test(arg) && names.has(arg.slice(1).split("=")[0]!) ? "-" + arg : arg));
+}
+
+/** A flag of etcd that is not applied. The settings decide whether its value is refused. */
+function etcdOptionOf(name: string): Option {
+  const option = isSwitch(name) ? new Option(`--${name} [BOOL]`).preset("true") : new Option(`--${name} <VALUE>`);
+  return option.hideHelp();
 }
 
 function optionOf(name: SettingName): Option {

@@ -1,0 +1,109 @@
+/** Adds the file in `ETCD_CONFIG_FILE` to the other settings. Members of earlier releases ran without it: see exemptions.ts. */
+import { resolve } from "node:path";
+import { parseClientUrl } from "./client-url.ts";
+import { ConfigError } from "./config-error.ts";
+import type { readConfigFile } from "./config-file.ts";
+import { type FileSettings, type ResolvedSettings, type SettingInputs, resolveAll, resolveSettings } from "./config.ts";
+import { CERTIFICATE_RULES } from "./deployment-defaults.ts";
+import { Exemptions, WHOLE_FILE } from "./exemptions.ts";
+import { isSameDirectory, memberDataIn } from "./member-directory.ts";
+import { SETTING_NAMES, type SettingName, metaOf } from "./settings.ts";
+
+export const ETCD_FILE_VARIABLE = "ETCD_CONFIG_FILE";
+
+/** A change of these would separate a member from its data or from the other members. */
+const KEPT: readonly SettingName[] = [
+  "name",
+  "data-dir",
+  ...SETTING_NAMES.filter((name) => ["Cluster", "Peer TLS"].includes(metaOf(name).group)),
+];
+
+/** The exemptions of the member whose data the settings lead to. @param inputs without the file in `ETCD_CONFIG_FILE` */
+export function exemptionsOf(inputs: SettingInputs): Exemptions {
+  return new Exemptions(directoryOf(inputs));
+}
+
+/**
+ * Applies the file, as far as the member can.
+ * @param inputs without a file
+ * @throws ConfigError for an unusable file, unless the member is exempt from it
+ */
+export function withEtcdFile(inputs: SettingInputs, path: string, readFile: typeof readConfigFile): SettingInputs {
+  const exemptions = exemptionsOf(inputs);
+  try {
+    const file = { ...readFile(path, ETCD_FILE_VARIABLE, exemptions), overridesEtcdVariables: true };
+    const withFile = { ...inputs, exemptions, file: withoutKept(file, inputs, exemptions) };
+    refuseLeavingData(inputs, withFile);
+    refuseOpenedAccess(withFile);
+    if (exemptions.allows(WHOLE_FILE)) resolveAll(withFile);
+    return withFile;
+  } catch (error) {
+    if (!(error instanceof ConfigError) || !exemptions.allows(WHOLE_FILE)) throw error;
+    return withoutEtcdFile(inputs, error.message);
+  }
+}
+
+/** The settings with which an earlier release ran the member. @param problem why the file cannot be applied */
+export function withoutEtcdFile(inputs: SettingInputs, problem: string): SettingInputs {
+  const others = { ...inputs, file: undefined };
+  const exemptions = exemptionsOf(others);
+  exemptions.use(WHOLE_FILE, `nothing in ${ETCD_FILE_VARIABLE} applies, so access may be open where the file restricts it: ${problem}`);
+  return { ...others, exemptions };
+}
+
+/** Removes the lines that would change one of `KEPT` for an exempt member, or a value from a variable, which may be stricter. */
+function withoutKept(file: FileSettings, inputs: SettingInputs, exemptions: Exemptions): FileSettings {
+  const values = { ...file.values };
+  for (const name of SETTING_NAMES) {
+    if (values[name] === undefined || !exemptions.allows(name)) continue;
+    const without = resolveOne(inputs, name);
+    const source = without?.sources.get(name);
+    const isFromVariable = source?.startsWith("ETCD_") === true;
+    if (!KEPT.includes(name) && !isFromVariable) continue;
+    const [before, after] = [without?.settings[name], resolveOne({ ...inputs, file }, name)?.settings[name]];
+    const isSamePlace = name === "data-dir" && isSameDirectory(String(before), String(after));
+    if (isSamePlace || JSON.stringify(before) === JSON.stringify(after)) continue;
+    const kept = before === undefined ? "no value" : `${String(before)} (${source ?? "the default"})`;
+    exemptions.use(name, `${file.locations.get(name)} does not apply: the member keeps ${kept}`);
+    delete values[name];
+  }
+  return { ...file, values };
+}
+
+/** @throws ConfigError if the file would start an empty member in place of one that has run without the file */
+function refuseLeavingData(without: SettingInputs, withFile: SettingInputs): void {
+  const [before, after] = [directoryOf(without), directoryOf(withFile)];
+  if (before === undefined || after === undefined) return;
+  if (memberDataIn(before) !== "present" || memberDataIn(after) !== "absent") return;
+  const line = withFile.file?.locations.get("data-dir");
+  throw new ConfigError(`${line} is ${after}, but there is data in ${resolve(before)}: move it, or choose one with --data-dir`);
+}
+
+/** @throws ConfigError if a flag or variable lifts the file's demand for certificates, which it cannot do in etcd */
+function refuseOpenedAccess(inputs: SettingInputs): void {
+  for (const [address, rules] of CERTIFICATE_RULES) {
+    const requiresCertificates = (some: SettingInputs): boolean => {
+      const urls = resolveOne(some, address)?.settings[address];
+      const hasOnlyTls = urls?.every((url) => parseClientUrl(url).secure) === true;
+      return hasOnlyTls && rules.some((rule) => Boolean(resolveOne(some, rule)?.settings[rule]));
+    };
+    if (!requiresCertificates({ flags: {}, environment: {}, file: inputs.file }) || requiresCertificates(inputs)) continue;
+    const { sources } = resolveSettings(inputs, [address, ...rules]);
+    const overrides = [...sources].filter(([name, source]) => source !== inputs.file?.locations.get(name)).map(([, source]) => source);
+    throw new ConfigError(
+      `the file in ${ETCD_FILE_VARIABLE} requires certificates, but ${overrides.join(", ")} would lift that: remove one`,
+    );
+  }
+}
+
+const directoryOf = (inputs: SettingInputs): string | undefined => resolveOne(inputs, "data-dir")?.settings["data-dir"];
+
+/** @returns undefined for an invalid value, which the command reports if it needs the setting */
+function resolveOne<Name extends SettingName>(inputs: SettingInputs, name: Name): ResolvedSettings<Name> | undefined {
+  try {
+    return resolveSettings(inputs, [name]);
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    return undefined;
+  }
+}

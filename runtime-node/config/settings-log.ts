@@ -1,0 +1,20 @@
+/** What a member logs about its settings, at its start and when it reads them again. */
+import type { MemberSettings } from "./config.ts";
+
+export interface SettingsLine {
+  readonly level: "info" | "warn" | "error";
+  readonly message: string;
+}
+
+const WHY_IGNORED = "An earlier release ran this member without it, so it is ignored. See Server settings in the manual";
+
+/** The lines, the most urgent first. */
+export function settingsLog({ ignored, warnings, notes, sources }: MemberSettings): SettingsLine[] {
+  const taken = [...sources.values()].filter((source) => /^ETCD_\w+$/.test(source));
+  const aboutVariables = `settings are taken from ${taken.join(", ")}; flags and variables with QUORATE_ take precedence`;
+  return [
+    ...[...ignored.values()].map((problem) => ({ level: "error", message: `${problem}. ${WHY_IGNORED}` }) as const),
+    ...warnings.map((message) => ({ level: "warn", message }) as const),
+    ...[...notes, ...(taken.length > 0 ? [aboutVariables] : [])].map((message) => ({ level: "info", message }) as const),
+  ];
+}
