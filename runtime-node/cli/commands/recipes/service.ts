@@ -210,11 +210,9 @@ Standard error names the services without a usable instance. Such a service is d
 its name is a caller too. Instances that expired over an hour ago, or whose end was expected, are only mentioned if you give the name.`;
 
 function list(): Command {
-  const command = withFilter(
-    newCommand("list", "list the instances of a service, or of all").argument("[name]", "name of the service (default: all services)"),
-  );
-  command.withNotes(LIST_NOTES);
-  return onCluster<FilterFlags>(command, async ({ cluster, print }, [name], flags) => {
+  const command = newCommand("list", "list the instances of a service, or of all");
+  command.argument("[name]", "name of the service (default: all services)").withNotes(LIST_NOTES);
+  return onCluster<FilterFlags>(withFilter(command), async ({ cluster, print }, [name], flags) => {
     const client = cluster.client();
     const filter = filterOf(flags);
     // Whether a service is down does not depend on the filter.
