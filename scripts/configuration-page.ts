@@ -40,9 +40,9 @@ const OTHERS_HEAD = `## Other settings of etcd
 Each setting of etcd 3.4 to 3.7 that is not listed above is either refused or logged, in the same way as a flag, as a variable and in a file. An empty value counts as unset. Settings above that were experimental also keep their prefix \`experimental-\`.
 `;
 
-const EXEMPT = `### Members of earlier releases
+const EXEMPT = `### Members with data of 0.8
 
-[Release 8](../operations/upgrade-notes.md#find-your-release) and earlier ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member with their data still starts, and logs an error for everything that it ignores:
+Releases up to 0.8 ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member with their data still starts, and logs an error for everything that it ignores:
 
 - It ignores the refused variables, and lines of that file with a refused or unknown name. Remove them.
 - It keeps its name, its data directory, its [cluster](#cluster) and [peer TLS](#peer-tls) settings, and the values of its \`ETCD_\` variables. The rest of the file applies, including addresses and certificates for clients.
