@@ -1,6 +1,6 @@
 /** Formats the report of `GET /v1/incident` as text, for `quorate doctor` and the console's download. It contains names, but no values. */
 
-/** The response of `GET /v1/incident`. Earlier releases omit the optional fields. */
+/** The response of `GET /v1/incident`. Fields that were added after release 0.2 are optional. */
 export interface Incident {
   readonly state: IncidentState;
   readonly summary: string;
@@ -11,7 +11,7 @@ export interface Incident {
   readonly alarms?: readonly { readonly member: string; readonly alarm: string }[];
   /** The namespace that the report is for. Absent for the default store. */
   readonly namespace?: string;
-  /** False if the namespace has been neither created nor written. Earlier releases omit it. */
+  /** False if the namespace has been neither created nor written. Releases before 0.7 omit it. */
   readonly namespaceExists?: boolean;
   /** In the report of the default store. Only administrators get the names. */
   readonly namespaceAlarms?: readonly {
@@ -20,7 +20,7 @@ export interface Incident {
     readonly alarm: string;
     readonly since?: number;
   }[];
-  /** Services without a usable instance. Earlier releases do not look for them. */
+  /** Services without a usable instance. Releases before 0.8 do not look for them. */
   readonly down?: Listed<DownService>;
   /** How many of them callers ask for. Releases before 0.9 omit it. */
   readonly downCount?: number;
@@ -325,7 +325,7 @@ export function incompleteLines({ incomplete = [], failing, down }: Partial<Inci
     [
       failing !== undefined && down === undefined,
       "services",
-      "not checked for expired instances, because this member runs an earlier release",
+      "not checked for expired instances, because this member runs a release before 0.8",
     ],
     [
       incomplete.includes("services"),
@@ -361,7 +361,7 @@ export function jobLines({ jobs, deadLetters }: Partial<Incident>): readonly (In
   ];
 }
 
-/** The failures of other namespaces, except for tokens, which have their own lines. Earlier releases count only jobs. */
+/** The failures of other namespaces, except for tokens, which have their own lines. Releases before 0.8 count only jobs. */
 export function failingNamespaces({
   namespaceFailures,
   namespaceJobs = [],

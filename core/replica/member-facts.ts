@@ -14,7 +14,7 @@ export interface CertificateExpiry {
   readonly expiresAt: number;
   /** Why the changed files of this certificate are not in use. Releases before 0.6 omit it. */
   readonly refused?: string | undefined;
-  /** For authorities, the setting with their revocation lists, and the first `nextUpdate` in it. Earlier releases omit it. */
+  /** For authorities, the setting with their revocation lists, and the first `nextUpdate` in it. Releases before 0.9 omit it. */
   readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
 }
 

@@ -112,7 +112,7 @@ function checkEtcdOnly({ flags, environment }: SettingInputs, exemptions: Exempt
       const fate = written && fateOf(name, written.value);
       if (written === undefined || fate === undefined) continue;
       const line = `${written.source} ${fate.text}`;
-      // Earlier releases refused the flags too.
+      // Release 0.8 refused the flags too.
       const isExempt = fate.isRefused && written !== flag && exemptions.use(name, line);
       if (!isExempt) (fate.isRefused ? problems : notes).push(line);
     }
@@ -234,7 +234,7 @@ function variableIn(environment: Readonly<Record<string, string | undefined>>, n
 
 /** `--data-dir` is `ETCD_DATA_DIR`. Settings that were experimental have two. Empty for settings that etcd lacks. */
 function etcdVariablesOf(name: SettingName): string[] {
-  // Earlier releases read ETCD_HTTP_FAST_PATH.
+  // Releases up to 0.8 read ETCD_HTTP_FAST_PATH.
   if (metaOf(name).ours && name !== "http-fast-path") return [];
   return [name, formerName(name)].flatMap((one) => (one === undefined ? [] : `ETCD_${upperName(one)}`));
 }

@@ -1,4 +1,4 @@
-/** Adds the file in `ETCD_CONFIG_FILE` to the other settings. Members of earlier releases ran without it: see exemptions.ts. */
+/** Adds the file in `ETCD_CONFIG_FILE` to the other settings. Members of 0.8 and earlier ran without it: see exemptions.ts. */
 import { resolve } from "node:path";
 import { parseClientUrl } from "./client-url.ts";
 import { ConfigError } from "./config-error.ts";
@@ -43,7 +43,7 @@ export function withEtcdFile(inputs: SettingInputs, path: string, readFile: type
   }
 }
 
-/** The settings with which an earlier release ran the member. @param problem why the file cannot be applied */
+/** The settings with which 0.8 ran the member. @param problem why the file cannot be applied */
 export function withoutEtcdFile(inputs: SettingInputs, problem: string): SettingInputs {
   const others = { ...inputs, file: undefined };
   const exemptions = exemptionsOf(others);

@@ -1,5 +1,5 @@
 /**
- * Earlier releases ignored `ETCD_CONFIG_FILE` and etcd's unsupported variables. A member that they ran must still start, so it is exempt
+ * Releases up to 0.8 ignored `ETCD_CONFIG_FILE` and etcd's unsupported variables. A member that they ran must still start, so it is exempt
  * from refusals. No other member may be, because an ignored file could open its access. The data directory therefore records what its
  * member has ignored at its last start, and only a directory without that record is exempt from everything.
  */

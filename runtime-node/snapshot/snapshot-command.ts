@@ -232,7 +232,7 @@ async function restore(command: Command, file: string): Promise<void> {
     // The settings contradict each other, which only restoreSnapshot() notices.
     throw isQuorateError(error) && error.reason === "notMember" ? new ConfigError(error.message) : error;
   });
-  // Otherwise the data would pass for that of an earlier release, whose member may start without its settings file.
+  // Otherwise the data would pass for that of release 0.8, whose member may start without its settings file.
   recordExemptions(restored.directory, []);
   inheritOwner(join(restored.directory, EXEMPTIONS_FILE));
   const advice = [...ownerAdvice(restored.directory), ...startAdvice(restored.directory, flags, resolved)];

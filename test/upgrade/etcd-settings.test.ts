@@ -1,4 +1,4 @@
-/** Release 8 ignored `ETCD_CONFIG_FILE` and etcd's unsupported variables. Its members still start with them, on the same data. */
+/** Release 0.8 ignored `ETCD_CONFIG_FILE` and etcd's unsupported variables. Its members still start with them, on the same data. */
 import { spawnSync } from "node:child_process";
 import { existsSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -17,6 +17,7 @@ import {
   rotatedAppLines,
   unknownServiceLines,
   upgradeHoldLines,
+  versionLines,
 } from "../../../client/diagnosis/incident.ts";
 import { useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
@@ -208,7 +209,8 @@ function clusterProblems({ members }: ClusterState, found: Diagnosis | undefined
   const problems: Problem[] = [];
   if (found !== undefined && found.state !== "ok")
     problems.push({ tone: found.state === "bad" ? "bad" : "warn", name: "Cluster", text: found.summary, page: "incident" });
-  for (const line of found === undefined ? [] : [...farClockLines(found), ...uncheckedLines(found)]) problems.push(problemOf(line));
+  for (const line of found === undefined ? [] : [...farClockLines(found), ...versionLines(found), ...uncheckedLines(found)])
+    problems.push(problemOf(line));
   if (silent.length > 0) {
     const text = `${silent.length === 1 ? "is" : "are"} not responding to this browser.`;
     problems.push({ tone: "warn", name: silent.map(({ name }) => name).join(", "), text, page: "incident" });

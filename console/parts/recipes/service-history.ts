@@ -23,7 +23,7 @@ export function useServiceRecords(): Polled<ServiceRecords> {
     try {
       return await send<ServiceRecords>({ method: "GET", path: "/v1/expired-services" }, signal);
     } catch (error) {
-      // During an upgrade, the page may have moved to a member of an earlier release.
+      // During an upgrade, the page may have moved to a member of a release before 0.8.
       if (isQuorateError(error) && error.reason === "nothingThere") return { services: [] };
       throw error;
     }

@@ -23,7 +23,7 @@ export interface ServiceRecords {
 
 /**
  * Reads the records of the services that the caller may read.
- * @returns undefined for etcd or an earlier release, which have none
+ * @returns undefined for etcd or a release before 0.8, which have none
  */
 export async function readRecords(cluster: Cluster): Promise<ServiceRecords | undefined> {
   if (!(await cluster.servesV1())) return undefined;
