@@ -4,6 +4,7 @@
  */
 import { addFieldsInSteps } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
+import { labelEntries } from "../recipes/registry/instance-labels.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import type { Steps } from "../flow/steps.ts";
 import { type Catalogue, authorityOf, hostKind } from "./instances.ts";
@@ -28,11 +29,11 @@ export function* serviceTargets(services: Catalogue): Steps<TargetGroup[]> {
   return groups;
 }
 
-function* labelsOf(service: string, { id, scheme, zone, version, status, tags, meta }: Instance): Steps<Record<string, string>> {
+function* labelsOf(service: string, instance: Instance): Steps<Record<string, string>> {
+  const { id, scheme, status, tags, meta } = instance;
   const labels: Record<string, string> = { [`${META}service`]: service, [`${META}instance`]: id, [`${META}status`]: status };
   if (scheme === "http" || scheme === "https") labels["__scheme__"] = scheme;
-  if (zone !== undefined) labels[`${META}zone`] = zone;
-  if (version !== undefined) labels[`${META}version`] = version;
+  for (const [label, text] of labelEntries(instance)) labels[META + label] = text;
   // With a comma on both sides of each tag, a regular expression finds a whole one: .*,canary,.*
   if (tags.length > 0) labels[`${META}tags`] = `,${tags.join(",")},`;
   yield* addFieldsInSteps(labels, meta, metaLabel); // an instance may have any number of these

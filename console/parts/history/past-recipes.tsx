@@ -3,12 +3,14 @@ import { nameOfSegment } from "../../../core/recipes/names.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { KINDS, type Kind, waitQueuesOf } from "../../../core/recipes/locks/holders.ts";
+import { LABEL_TITLES } from "../../../core/recipes/registry/instance-labels.ts";
 import { useState } from "preact/hooks";
 import { RestoreKeys } from "../keys/restore-keys.tsx";
 import { Code } from "../code.tsx";
 import { Difference } from "../editor/difference.tsx";
 import { Nothing, insteadOf } from "../failure.tsx";
 import { instanceIn } from "../recipes/instances.ts";
+import { LabelCells } from "../recipes/label-cells.tsx";
 import { Name, inText } from "../name.tsx";
 import { allOf, valuesIn } from "../recipes/namespace-values.ts";
 import { Paged } from "../paged.tsx";
@@ -114,13 +116,13 @@ export function PastServices({ span }: PastProps) {
   return (
     <Paged items={instances} what="instance">
       {(page) => (
-        <Table label="Instances" columns={["Status", "Service", "Instance", "Address", "Zone", "Version"]}>
-          {page.map(({ stored, status, service, id, address, zone, version }) => (
+        <Table label="Instances" columns={["Status", "Service", "Instance", "Address", ...LABEL_TITLES]}>
+          {page.map(({ stored, status, service, id, address, ...labels }) => (
             <tr key={stored.key} data-instance={`${service}/${id}`}>
               <td>
                 <span class={`tag ${status === "passing" ? "good" : status === "critical" ? "bad" : "warn"}`}>{status}</span>
               </td>
-              {[service, id, address, zone, version].map((text, at) =>
+              {[service, id, address].map((text, at) =>
                 at === 1 ? (
                   <th key={at} scope="row" class="mono">
                     <Name text={text} />
@@ -131,6 +133,7 @@ export function PastServices({ span }: PastProps) {
                   </td>
                 ),
               )}
+              <LabelCells of={labels} />
             </tr>
           ))}
         </Table>

@@ -1,19 +1,21 @@
 /** The expired instances of one service. */
 import type { ExpiredService } from "../../../core/recipes/registry/expired-service.ts";
+import { LABEL_TITLES } from "../../../core/recipes/registry/instance-labels.ts";
 import { Confirm } from "../action.tsx";
 import { Nothing } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
 import { When } from "../when.tsx";
+import { LabelCells } from "./label-cells.tsx";
 import { forgetExpired } from "./service-history.ts";
 
 export function ExpiredTable({ of: { service, instances, omitted } }: { readonly of: ExpiredService }) {
   return (
     <>
       <h2>{counted(instances.length + omitted, "instance has expired", "instances have expired")}</h2>
-      <Table label="Expired instances" columns={["Expired", "Instance", "Address", "Zone", "Version", "Last failure"]}>
-        {instances.map(({ id, expiredAt, address, zone = "", version = "", output, expected, inMaintenance }) => (
+      <Table label="Expired instances" columns={["Expired", "Instance", "Address", ...LABEL_TITLES, "Last failure"]}>
+        {instances.map(({ id, expiredAt, address, output, expected, inMaintenance, ...labels }) => (
           <tr key={id} data-expired={`${service}/${id}`}>
             <td>
               <When ms={expiredAt} />
@@ -24,12 +26,7 @@ export function ExpiredTable({ of: { service, instances, omitted } }: { readonly
             <td class="mono">
               <Name text={address} />
             </td>
-            <td>
-              <Name text={zone} />
-            </td>
-            <td>
-              <Name text={version} />
-            </td>
+            <LabelCells of={labels} />
             <td>
               <Name text={output ?? (expected === true || inMaintenance === true ? "none, its end was expected" : "not renewed in time")} />
             </td>

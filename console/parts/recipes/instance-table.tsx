@@ -1,6 +1,7 @@
 /** The registered instances of one service. */
 import { useMemo, useState } from "preact/hooks";
 import { ascii } from "../../../core/bytes/bytes.ts";
+import { LABEL_TITLES } from "../../../core/recipes/registry/instance-labels.ts";
 import { LEFT } from "../../../core/recipes/registry/registry.ts";
 import { STATUSES, type ServiceStatus } from "../../../core/recipes/registry/services.ts";
 import { objectIn } from "../../../core/recipes/stored.ts";
@@ -18,6 +19,7 @@ import { type Column, Table } from "../table.tsx";
 import { counted } from "../units.ts";
 import { When } from "../when.tsx";
 import { type Instance, mentions } from "./instances.ts";
+import { LabelCells } from "./label-cells.tsx";
 import { EndMaintenance, StartMaintenance } from "./maintenance.tsx";
 import { sharesOf } from "./service-health.ts";
 import { type PastFailure, useFailures } from "./service-history.ts";
@@ -29,8 +31,7 @@ const COLUMNS: readonly Column[] = [
   "Status",
   "Instance",
   "Address",
-  "Zone",
-  "Version",
+  ...LABEL_TITLES,
   { number: "Traffic" },
   "Last failure",
   { hidden: "Actions" },
@@ -73,7 +74,7 @@ interface RowProps {
 }
 
 function Row({ instance, share, failed }: RowProps) {
-  const { stored, service, id, status, checked, address, zone, version, inMaintenance } = instance;
+  const { stored, service, id, status, checked, address, inMaintenance } = instance;
   const reason = checked?.output || failed?.failure;
   return (
     <tr data-instance={`${service}/${id}`} data-status={status}>
@@ -100,12 +101,7 @@ function Row({ instance, share, failed }: RowProps) {
           )}
         </small>
       </td>
-      <td>
-        <Name text={zone} />
-      </td>
-      <td>
-        <Name text={version} />
-      </td>
+      <LabelCells of={instance} />
       <td class="number">{PERCENT.format(share)}</td>
       <td>
         {reason !== undefined && <Name text={reason} />}

@@ -1,17 +1,16 @@
 /** Service instances, read from the keys of the recipe. Their status is decided by the recipe too, so that it is the same as in the API. */
 import { nameOfSegment } from "../../../core/recipes/names.ts";
 import { type Bytes } from "../../../core/bytes/bytes.ts";
+import { type Labels, labelEntries, mapLabels } from "../../../core/recipes/registry/instance-labels.ts";
 import { entryIn } from "../../../core/recipes/registry/registry.ts";
 import { type Instance as Registered, instanceOf } from "../../../core/recipes/registry/services.ts";
 import type { StoredKey } from "../keys/use-keys.ts";
 import { isInMaintenance } from "../../../core/recipes/registry/maintenance.ts";
 
-export interface Instance extends Pick<Registered, "id" | "status" | "checked" | "weight"> {
+export interface Instance extends Pick<Registered, "id" | "status" | "checked" | "weight">, Labels {
   readonly stored: StoredKey;
   readonly service: string;
   readonly address: string;
-  readonly zone: string;
-  readonly version: string;
   readonly inMaintenance: boolean;
 }
 
@@ -33,13 +32,15 @@ function readInstance(stored: StoredKey): readonly Instance[] {
   const entry = entryIn(prefix[0] as Bytes, kv);
   const instance = entry && instanceOf(entry);
   if (instance === undefined) return [];
-  const { id, status, checked, weight, scheme, port, zone = "", version = "" } = instance;
+  const { id, status, checked, weight, scheme, port } = instance;
   const address = `${scheme === undefined ? "" : `${scheme}://`}${instance.address}${port === undefined ? "" : `:${port}`}`;
   const inMaintenance = isInMaintenance(entry!.value);
-  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, weight, address, zone, version, inMaintenance }];
+  const labels = mapLabels((label) => instance[label]);
+  return [{ stored, service: nameOfSegment(prefix[1]!), id, status, checked, weight, address, ...labels, inMaintenance }];
 }
 
 /** Whether a search finds an instance. */
-export function mentions({ id, status, address, zone, version }: Instance, wanted: string): boolean {
-  return [id, status, address, zone, version].some((text) => text.includes(wanted));
+export function mentions(instance: Instance, wanted: string): boolean {
+  const labels = labelEntries(instance).map(([, text]) => text);
+  return [instance.id, instance.status, instance.address, ...labels].some((text) => text.includes(wanted));
 }

@@ -1,13 +1,12 @@
 /** Expired instances, and why a service cannot take requests. The server, the command line and the console share both. */
+import type { Labels } from "./instance-labels.ts";
 import { type Instance, isUsable } from "./services.ts";
 
 /** An instance whose TTL has ended. */
-export interface ExpiredInstance {
+export interface ExpiredInstance extends Labels {
   readonly id: string;
   /** Its URL, or else its host and port. */
   readonly address: string;
-  readonly zone?: string | undefined;
-  readonly version?: string | undefined;
   /** Why its health check was failing, if it was. */
   readonly output?: string | undefined;
   /** Set if an operator had taken it out of traffic. */

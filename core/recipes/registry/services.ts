@@ -31,6 +31,7 @@ import { warnUnknown } from "../unknown-options.ts";
 import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { urlInAddress } from "./address-url.ts";
 import { WatchedList } from "./watched-list.ts";
+import type { Label } from "./instance-labels.ts";
 
 const KIND = "services";
 
@@ -321,10 +322,12 @@ export function matchesFilter({ status, tag, zone }: ServiceFilter, one: Instanc
 /** @internal The stored field that is true if nothing renews an instance. Lists omit it. */
 export const ANNOUNCED = "isAnnounced";
 
+type TypeCheck = (value: unknown) => boolean;
+
 const isText = (value: unknown): boolean => typeof value === "string";
 
 /** Other programs can write instances too, with any types. */
-const TYPE_CHECKS: Readonly<Record<string, (value: unknown) => boolean>> = {
+const TYPE_CHECKS: Readonly<Record<string, TypeCheck> & Record<Label, TypeCheck>> = {
   scheme: isText,
   url: isText,
   zone: isText,

@@ -3,6 +3,7 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { authorityOf } from "../../../discovery/instances.ts";
 import { inSlices } from "../../../flow/steps.ts";
 import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
+import { mapLabels } from "../../../recipes/registry/instance-labels.ts";
 import { isLongEntry, parsedKey } from "../../../recipes/registry/parsed-store.ts";
 import { LEFT, entryIn } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf } from "../../../recipes/registry/services.ts";
@@ -18,9 +19,8 @@ type Description = Pick<RecipeEvent, "text" | "tone" | "failure">;
 const PROPERTIES: Readonly<Record<string, (instance: Instance) => string>> = {
   address: (one) => one.url ?? `${one.scheme === undefined ? "" : `${one.scheme}://`}${authorityOf(one)}`,
   weight: ({ weight }) => String(weight),
-  zone: ({ zone }) => zone ?? "",
+  ...mapLabels((label) => (one: Instance) => one[label] ?? ""),
   tags: ({ tags }) => tags.toSorted().join(","),
-  version: ({ version }) => version ?? "",
 };
 
 /** Reads instances that register, deregister or change. */

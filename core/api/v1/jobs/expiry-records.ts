@@ -10,6 +10,7 @@ import { utf8Encode } from "../../../bytes/utf8.ts";
 import { authorityOf } from "../../../discovery/instances.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import type { ExpiredInstance } from "../../../recipes/registry/expired-service.ts";
+import { labelEntries, mapLabels } from "../../../recipes/registry/instance-labels.ts";
 import type { Instance } from "../../../recipes/registry/services.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
@@ -28,8 +29,7 @@ const TEXT_MAX = 200;
 export const expiredInstanceOut = z.object({
   id: z.string(),
   address: z.string().describe("Its URL, or else its host and port."),
-  zone: z.string().optional(),
-  version: z.string().optional(),
+  ...mapLabels(() => z.string().optional()),
   output: z.string().optional().describe("Why its health check was failing, if it was."),
   inMaintenance: z.boolean().optional().describe("Set if an operator had taken it out of traffic."),
   expected: z.boolean().optional().describe("Set if it was draining, or was an announcement that has reached its TTL."),
@@ -67,14 +67,13 @@ const cut = (text: string): string => (text.length > TEXT_MAX ? `${text.slice(0,
 
 /** What is remembered of an instance. @param isAnnounced whether nothing was meant to renew it */
 export function toExpired(instance: Instance, isAnnounced: boolean, expiredAt: number): ExpiredInstance {
-  const { id, zone, version, status, checked, maintenance, incarnation } = instance;
+  const { id, status, checked, maintenance, incarnation } = instance;
   const isExpected = status === "draining" || (isAnnounced && status !== "critical");
   const output = checked?.status === "critical" && typeof checked.output === "string" ? checked.output : undefined;
   return {
     id,
     address: cut(instance.url ?? authorityOf(instance)),
-    ...(zone !== undefined && { zone: cut(zone) }),
-    ...(version !== undefined && { version: cut(version) }),
+    ...Object.fromEntries(labelEntries(instance).map(([label, text]) => [label, cut(text)])),
     ...(output !== undefined && { output: cut(output) }),
     ...(maintenance !== undefined && { inMaintenance: true }),
     ...(isExpected && { expected: true }),

@@ -11,6 +11,7 @@ import {
   revise,
   watchRegistry,
 } from "../../../../recipes/registry/registry.ts";
+import { mapLabels } from "../../../../recipes/registry/instance-labels.ts";
 import {
   ANNOUNCED,
   STATUSES,
@@ -85,10 +86,9 @@ const addressField = z.string().min(1).optional().describe("Host name or IP addr
 const fields = {
   port: z.int().min(0).max(65_535),
   scheme: z.string(),
-  zone: z.string(),
+  ...mapLabels(() => z.string()),
   weight: z.number().min(0).max(WEIGHT_MAX).describe("Share of the load, compared with other instances. Default: 1."),
   tags: z.array(z.string()),
-  version: z.string(),
   status: z.enum(STATUSES).describe("`draining`: accepts no new work. Default: passing."),
   meta: objectField,
   check: z
@@ -122,7 +122,7 @@ const instanceOut = z.looseObject({
   id: z.string(),
   address: z.string(),
   url: z.string().optional(),
-  ...z.object(fields).partial({ port: true, scheme: true, zone: true, version: true, check: true }).shape,
+  ...z.object(fields).partial({ port: true, scheme: true, ...mapLabels(() => true as const), check: true }).shape,
   checked: checkedOut,
   maintenance: z
     .object({ reported: z.enum(STATUSES).describe("The status that the instance reports itself.") })
