@@ -259,7 +259,10 @@ export class MemberStore implements Store {
         const result = store.readTxn(request);
         const [operation, response] = [request.success[0], result.responses[0]];
         // This is how the client reads a range.
-        if (operation?.op === "range" && response?.op === "range") this.#recordServiceRequest(operation, response.kvs.length > 0);
+        if (operation?.op === "range" && response?.op === "range") {
+          // Reading `kvs` of a lazy list would load all its keys at once.
+          this.#recordServiceRequest(operation, response.kept !== undefined || response.kvs.length > 0);
+        }
         return { ...result, revision: store.revision };
       };
       const scheduled = async (): Promise<TxnResult & AsOf> => {
