@@ -41,7 +41,8 @@ export const bytesField = z.union([z.string(), base64]).transform(fromText).meta
 /** `z.json` would take several times as long, and leave out the name `__proto__`. */
 const jsonField = z
   .strictObject({
-    json: z.unknown().refine(isWritable, { error: "must be JSON, with numbers below 1e308", abort: true }),
+    // A missing field is reported as such.
+    json: z.unknown().refine((value) => value === undefined || isWritable(value), "must be JSON, with numbers below 1e308"),
   })
   .meta({ id: "JsonValue" });
 
