@@ -52,7 +52,7 @@ const REPETITIONS = [
 export const HAS_MATRIX_CASES: readonly string[] = [
   "test/deploy/recovery.test.ts",
   ...["conformance", "members", "node-versions"].map((name) => `test/runtimes/${name}.test.ts`),
-  ...["jobs", "locked-update", "rolling", "surface"].map((name) => `test/upgrade/${name}.test.ts`),
+  ...["jobs", "rolling", "surface"].map((name) => `test/upgrade/${name}.test.ts`),
 ];
 
 /** A file belongs to the suite of the first rule that matches it. */
