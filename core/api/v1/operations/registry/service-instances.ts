@@ -152,10 +152,9 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     force: flagParam.describe("Replace the instance with this ID even if it has another secret."),
   }),
   headers: newSecretHeader.extend({
-    "quorate-announcement": z
-      .literal("true")
-      .optional()
-      .describe("Says that no heartbeats will follow, so the end of the TTL is no failure. A TTL of an hour or more says the same."),
+    "quorate-announcement": flagParam.describe(
+      "Says that no heartbeats will follow, so the end of the TTL is no failure. A TTL of an hour or more says the same.",
+    ),
   }),
   body: infoIn,
   replies: {
@@ -171,7 +170,7 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
     const target = serviceTarget(name, id);
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
-    const stored = call.headers["quorate-announcement"] === undefined ? value : { ...value, [ANNOUNCED]: true };
+    const stored = call.headers["quorate-announcement"] ? { ...value, [ANNOUNCED]: true } : value;
     return enterReply(call, target, { ttl, longest: "7d", defaultSecret, force }, () => stored);
   },
 }));
