@@ -19,6 +19,7 @@ test("the page lists every client that is tested, and what was tested", () => {
     "grpc-tools.test.ts",
     "h2spec.test.ts",
     "jetcd.test.ts",
+    "learner.test.ts",
     "metrics.test.ts",
     "openapi.test.ts",
     "pypi.test.ts",

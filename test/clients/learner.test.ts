@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { GO_BUILD_MS, etcdProgram } from "../helpers/go-program.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
+import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { CAN_COMPARE } from "./sides.ts";
 import { Transcript } from "./transcript.ts";
@@ -34,6 +35,11 @@ test("etcdctl 3.7 writes", { timeout: GO_BUILD_MS }, async (context) => {
 test.skipIf(!CAN_COMPARE)("etcdctl 3.4 reads", async () => {
   const shell = new Transcript({ url: endpoints.join() });
   for (let n = 0; n < CALLS; n++) expect(await shell.quietly("etcdctl get k")).toMatchObject({ code: 0 });
+});
+
+test.each(["put k v", "get k", "member list", "lease grant 60", "lock l true"])("quorate %s", async (line) => {
+  const args = [QUORATE_SCRIPT, "--endpoints", endpoints.join(), ...line.split(" ")];
+  expect(await runCommand(process.execPath, args)).toMatchObject({ code: 0, stderr: "" });
 });
 
 test("etcd3 (npm) writes", async () => {

@@ -3,12 +3,13 @@
  * leader cannot serve it. So all members are probed concurrently, and the command uses the first healthy one.
  */
 import type { Fetch } from "../../../client/transport/http-store.ts";
+import { errNotForLearner } from "../../../core/errors.ts";
 
 const STATUS = "/v3/maintenance/status";
 
 /**
  * Wraps `fetch` so that a member that has not reported to be healthy is refused as unreachable, before anything is sent. The store then
- * tries another one. If no member is healthy, requests go to all of them, and the errors explain why.
+ * tries another one, as it does after the refusal of a learner. If no member is healthy, requests go to all of them, and the errors explain why.
  * @param urls URLs of the members, without a slash at the end
  * @param waitMs time to wait for the first healthy member
  */
@@ -35,8 +36,20 @@ export function fetchFromHealthy(fetch: Fetch, urls: readonly string[], waitMs: 
   return async (url, init) => {
     await (first ??= Promise.any(urls.map(probe)).catch(() => {}));
     const member = urls.find((one) => url.startsWith(`${one}/`));
-    if (well.size === 0 || member === undefined || well.has(member)) return fetch(url, init);
-    probe(member).catch(() => {}); // it may be healthy by the next request
-    throw Object.assign(new Error("it has not responded yet"), { code: "ECONNREFUSED" });
+    if (member === undefined) return fetch(url, init);
+    if (well.size > 0 && !well.has(member)) {
+      probe(member).catch(() => {}); // it may be healthy by the next request
+      throw unreachable("it has not responded yet");
+    }
+    const reply = await fetch(url, init);
+    if (reply.status !== 503) return reply;
+    // A probe cannot recognize a learner, because with authentication its request is refused.
+    const text = await reply.text();
+    if (!text.includes(errNotForLearner().message)) return Object.assign(reply, { text: () => Promise.resolve(text) });
+    well.delete(member);
+    throw unreachable("it is a learner");
   };
 }
+
+/** Makes the store try another member, even for a write. */
+const unreachable = (why: string): Error => Object.assign(new Error(why), { code: "ECONNREFUSED" });
