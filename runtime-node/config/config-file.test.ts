@@ -43,6 +43,11 @@ describe("a settings file", () => {
     expect(settingsOf("name: 007\ninitial-cluster-token: 1e3\n")).toMatchObject({ name: "007", "initial-cluster-token": "1e3" });
   });
 
+  test("reads a large number as Helm writes it, and etcd's empty list of allowed names", () => {
+    const text = "quota-backend-bytes: 8.589934592e+09\nclient-transport-security: { allowed-cn: [] }";
+    expect(settingsOf(text)).toMatchObject({ "quota-backend-bytes": 2 ** 33 });
+  });
+
   test("can be saved by any editor: with a BOM, in UTF-16, and with other line endings", () => {
     const path = join(tempDir("config"), "q.yaml");
     const text = "# données\nname: é\nclient-transport-security:\n  cert-file: C:\\a b.pem\nlog-level: warn\n";

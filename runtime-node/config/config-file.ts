@@ -160,10 +160,14 @@ function whyUnknown(prefix: string, written: string): string {
   return `${written} is not a setting${didYouMean(suggestionFor(name, inSection))}`;
 }
 
+/** How Helm writes a large whole number. */
+const HELM_NUMBER = /^[0-9](?:\.[0-9]+)?e\+[0-9]+$/;
+
 /** Converts a YAML value to the text of a flag. @throws ConfigError for a value that no flag can have */
 function valueOf(value: unknown, what: string): string {
   // Numbers keep their spelling: a name such as 007 must not become 7.
-  if (isScalar(value) && value.value !== null) return typeof value.value === "number" ? value.source! : String(value.value);
+  const isSpelled = isScalar(value) && typeof value.value === "number" && !HELM_NUMBER.test(value.source!);
+  if (isScalar(value) && value.value !== null) return isSpelled ? value.source! : String(value.value);
   if (isSeq(value) && value.items.length > 0) return value.items.map((item) => valueOf(item, what)).join(",");
   if (value === null || isScalar(value)) throw new ConfigError(`${what} has no value: add one, or remove the line`);
   throw new ConfigError(`${what} is invalid; expected text, a number, true or false, or a list of these`);

@@ -1,4 +1,4 @@
-/** `ETCD_CONFIG_FILE`, and the members that earlier releases ran without it. test/upgrade/etcd-settings.test.ts has real ones. */
+/** `ETCD_CONFIG_FILE`, and the members that 0.8 ran without it. test/upgrade/etcd-settings.test.ts has real ones. */
 import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { serveSettings } from "../../test/helpers/serve-settings.ts";
@@ -18,7 +18,7 @@ function read(text: string, variables: Record<string, string> = {}, ...args: str
   return serveSettings(args, { ETCD_CONFIG_FILE: "etcd.yml", ...variables });
 }
 
-/** Leaves data as an earlier release does. */
+/** Leaves data as 0.8 does. */
 function addMember(directory: string): void {
   mkdirSync(directory, { recursive: true });
   writeFileSync(`${directory}/identity`, "");
@@ -57,8 +57,42 @@ describe("the file in ETCD_CONFIG_FILE", () => {
     expect(read(STRICT, {}, "--listen-client-urls=https://127.0.0.1:2").settings["client-cert-auth"]).toBe(true);
   });
 
+  test("requires its certificates at a second address too", () => {
+    const variables = { ETCD_LISTEN_CLIENT_HTTP_URLS: "http://127.0.0.1:2" };
+    expect(() => read(STRICT, variables)).toThrow("but ETCD_LISTEN_CLIENT_HTTP_URLS would lift that");
+  });
+
+  test("is not mixed with variables into a compaction that neither asks for", () => {
+    const variables = { ETCD_AUTO_COMPACTION_MODE: "revision", ETCD_AUTO_COMPACTION_RETENTION: "1000" };
+    expect(() => read("auto-compaction-retention: '1'", variables)).toThrow("set both in one place");
+    expect(read("name: a", variables).settings).toMatchObject({ "auto-compaction-mode": "revision" });
+    expect(read("auto-compaction-mode: periodic\nauto-compaction-retention: '1'", variables).warnings).toHaveLength(2);
+  });
+
   test("must exist", () => {
     expect(() => serveSettings([], { ETCD_CONFIG_FILE: "none.yml" })).toThrow("cannot read ETCD_CONFIG_FILE none.yml");
+  });
+});
+
+describe("the file in --config-file, beside variables that etcd would ignore", () => {
+  beforeEach(() => writeFileSync("own.yml", STRICT));
+  const readOwn = (variables: Record<string, string>): MemberSettings => serveSettings(["--config-file=own.yml"], variables);
+  const OPEN = { ETCD_LISTEN_CLIENT_URLS: "http://127.0.0.1:1" };
+
+  test("requires its certificates, unless our own variable lifts that", () => {
+    expect(() => readOwn(OPEN)).toThrow("but ETCD_LISTEN_CLIENT_URLS would lift that");
+    expect(readOwn({ QUORATE_LISTEN_CLIENT_URLS: OPEN.ETCD_LISTEN_CLIENT_URLS }).warnings).toHaveLength(1);
+  });
+
+  test("does not stop a member of 0.8, which logs an error at each start", () => {
+    addMember("volume");
+    for (let start = 0; start < 2; start++) expect([...started(readOwn(OPEN)).ignored.values()].join()).toContain("access may be open");
+  });
+
+  test("never loses its data to an empty directory", () => {
+    expect(readOwn({ ETCD_DATA_DIR: "other" }).settings["data-dir"]).toBe("other");
+    addMember("volume");
+    expect(() => readOwn({ ETCD_DATA_DIR: "other" })).toThrow(/ETCD_DATA_DIR is other, but there is data in .*volume/);
   });
 });
 
@@ -76,7 +110,7 @@ describe("a member of this release", () => {
   });
 });
 
-describe("a member of an earlier release", () => {
+describe("a member of 0.8", () => {
   beforeEach(() => addMember(USUAL));
 
   test("gets the file's rules for clients, and keeps its data, name and cluster at each start", () => {
@@ -101,6 +135,13 @@ describe("a member of an earlier release", () => {
     started(read(`${STRICT}name: a`));
     renameSync(USUAL, "volume");
     expect(read(`${STRICT}name: a`)).toMatchObject({ settings: { name: "a", "data-dir": "volume" }, ignored: new Map() });
+  });
+
+  test("keeps its history, and opens no second address", () => {
+    const text = "auto-compaction-mode: revision\nauto-compaction-retention: '10000'\nlisten-client-http-urls: http://127.0.0.1:2";
+    const variables = { ETCD_AUTO_COMPACTION_RETENTION: "8" };
+    const before = serveSettings([], variables).settings;
+    for (let start = 0; start < 2; start++) expect(started(read(text, variables)).settings).toEqual(before);
   });
 
   test("keeps the certificates that its variables require", () => {

@@ -1,20 +1,28 @@
 /** Adds the file in `ETCD_CONFIG_FILE` to the other settings. Members of 0.8 and earlier ran without it: see exemptions.ts. */
-import { resolve } from "node:path";
-import { parseClientUrl } from "./client-url.ts";
 import { ConfigError } from "./config-error.ts";
 import type { readConfigFile } from "./config-file.ts";
-import { type FileSettings, type ResolvedSettings, type SettingInputs, resolveAll, resolveSettings } from "./config.ts";
-import { CERTIFICATE_RULES } from "./deployment-defaults.ts";
+import { type FileSettings, type SettingInputs, resolveAll } from "./config.ts";
 import { Exemptions, WHOLE_FILE } from "./exemptions.ts";
-import { isSameDirectory, memberDataIn } from "./member-directory.ts";
+import {
+  COMPACTION,
+  directoryOf,
+  liftedCertificates,
+  onlyFile,
+  refuseLeavingData,
+  refuseMixedCompaction,
+  resolveOne,
+} from "./file-conflicts.ts";
+import { isSameDirectory } from "./member-directory.ts";
 import { SETTING_NAMES, type SettingName, metaOf } from "./settings.ts";
 
 export const ETCD_FILE_VARIABLE = "ETCD_CONFIG_FILE";
 
-/** A change of these would separate a member from its data or from the other members. */
+/** A change of these would separate a member from its data or from the other members, delete its history, or open a second port. */
 const KEPT: readonly SettingName[] = [
   "name",
   "data-dir",
+  "listen-client-http-urls",
+  ...COMPACTION,
   ...SETTING_NAMES.filter((name) => ["Cluster", "Peer TLS"].includes(metaOf(name).group)),
 ];
 
@@ -34,7 +42,9 @@ export function withEtcdFile(inputs: SettingInputs, path: string, readFile: type
     const file = { ...readFile(path, ETCD_FILE_VARIABLE, exemptions), overridesEtcdVariables: true };
     const withFile = { ...inputs, exemptions, file: withoutKept(file, inputs, exemptions) };
     refuseLeavingData(inputs, withFile);
-    refuseOpenedAccess(withFile);
+    refuseMixedCompaction(withFile);
+    const lifted = liftedCertificates(onlyFile(withFile), withFile);
+    if (lifted !== undefined) throw new ConfigError(`${lifted}: remove one`);
     if (exemptions.allows(WHOLE_FILE)) resolveAll(withFile);
     return withFile;
   } catch (error) {
@@ -68,42 +78,4 @@ function withoutKept(file: FileSettings, inputs: SettingInputs, exemptions: Exem
     delete values[name];
   }
   return { ...file, values };
-}
-
-/** @throws ConfigError if the file would start an empty member in place of one that has run without the file */
-function refuseLeavingData(without: SettingInputs, withFile: SettingInputs): void {
-  const [before, after] = [directoryOf(without), directoryOf(withFile)];
-  if (before === undefined || after === undefined) return;
-  if (memberDataIn(before) !== "present" || memberDataIn(after) !== "absent") return;
-  const line = withFile.file?.locations.get("data-dir");
-  throw new ConfigError(`${line} is ${after}, but there is data in ${resolve(before)}: move it, or choose one with --data-dir`);
-}
-
-/** @throws ConfigError if a flag or variable lifts the file's demand for certificates, which it cannot do in etcd */
-function refuseOpenedAccess(inputs: SettingInputs): void {
-  for (const [address, rules] of CERTIFICATE_RULES) {
-    const requiresCertificates = (some: SettingInputs): boolean => {
-      const urls = resolveOne(some, address)?.settings[address];
-      const hasOnlyTls = urls?.every((url) => parseClientUrl(url).secure) === true;
-      return hasOnlyTls && rules.some((rule) => Boolean(resolveOne(some, rule)?.settings[rule]));
-    };
-    if (!requiresCertificates({ flags: {}, environment: {}, file: inputs.file }) || requiresCertificates(inputs)) continue;
-    const { sources } = resolveSettings(inputs, [address, ...rules]);
-    const overrides = [...sources].filter(([name, source]) => source !== inputs.file?.locations.get(name)).map(([, source]) => source);
-    throw new ConfigError(
-      `the file in ${ETCD_FILE_VARIABLE} requires certificates, but ${overrides.join(", ")} would lift that: remove one`,
-    );
-  }
-}
-
-const directoryOf = (inputs: SettingInputs): string | undefined => resolveOne(inputs, "data-dir")?.settings["data-dir"];
-
-/** @returns undefined for an invalid value, which the command reports if it needs the setting */
-function resolveOne<Name extends SettingName>(inputs: SettingInputs, name: Name): ResolvedSettings<Name> | undefined {
-  try {
-    return resolveSettings(inputs, [name]);
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    return undefined;
-  }
 }

@@ -136,6 +136,7 @@ export const REFUSED: readonly EtcdOnlyGroup[] = [
   group("there are no feature gates, and the system chooses the address from which a member connects", gates(), "feature-gates"),
   group("memory is not locked; turn swap off instead", FALSE, "memory-mlock experimental-memory-mlock"),
   group("log files are not rotated; let logrotate move them", FALSE, "enable-log-rotation"),
+  group("clients cannot be restricted by their common name; use users and roles, or --client-cert-allowed-hostname", NONE, "allowed-cn"),
   group("etcd has removed it; use --trusted-ca-file and --peer-trusted-ca-file", NONE, "ca-file peer-ca-file"),
   group("etcd has removed it; use --config-file", NONE, "config"),
 ];

@@ -4,6 +4,7 @@ import type { readConfigFile } from "./config-file.ts";
 import { type SettingInputs, readVariable } from "./config.ts";
 import { ETCD_FILE_VARIABLE, exemptionsOf, withEtcdFile } from "./etcd-file.ts";
 import { ETCD_ONLY_FLAGS } from "./etcd-flags.ts";
+import { checkOwnFile } from "./file-conflicts.ts";
 import { withoutQuotes } from "./quotes.ts";
 import { SETTING_NAMES } from "./settings.ts";
 
@@ -41,5 +42,7 @@ export function inputsOf(
   const overridden =
     ofEtcd === undefined || ofEtcd === own ? [] : [`${own} is read instead of ${ofEtcd}, the file in ${ETCD_FILE_VARIABLE}`];
   const inputs = { flags, environment, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
-  return { ...inputs, exemptions: exemptionsOf(inputs) };
+  const withExemptions = { ...inputs, exemptions: exemptionsOf(inputs) };
+  if (file !== undefined) checkOwnFile(withExemptions);
+  return withExemptions;
 }

@@ -6,7 +6,7 @@ export interface SettingsLine {
   readonly message: string;
 }
 
-const WHY_IGNORED = "Release 0.8 or earlier ran this member without it, so it is ignored. See Server settings in the manual";
+const WHY_IGNORED = "The member starts anyway, because it has run like this under 0.8 or earlier. See Server settings in the manual";
 
 /** The lines, the most urgent first. */
 export function settingsLog({ ignored, warnings, notes, sources }: MemberSettings): SettingsLine[] {

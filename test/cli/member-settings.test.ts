@@ -52,6 +52,11 @@ test("a restored member does not start without the file in ETCD_CONFIG_FILE", as
   expect(started).toMatchObject({ code: 2, stderr: expect.stringContaining("cannot read ETCD_CONFIG_FILE") });
 });
 
+test("--print-config warns of a misspelled variable, as a start does", async () => {
+  const { stderr } = await quorate({ ETCD_CLIENT_CERT_AUHT: "true" }, "serve", "--data-dir", data, "--print-config");
+  expect(stderr).toContain("did you mean ETCD_CLIENT_CERT_AUTH?");
+});
+
 test("a founder that was restored without its settings refuses every start", async () => {
   const { stdout } = await restore();
   const alone = { "data-dir": data, "listen-client-urls": [], "listen-peer-urls": ["http://127.0.0.1:0"] };

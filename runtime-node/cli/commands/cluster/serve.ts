@@ -1,6 +1,6 @@
 /** `quorate serve`: parses the settings of a member from flags, and runs it. */
 import { Command, Option } from "commander";
-import { type MemberSettings, resolveAll } from "../../../config/config.ts";
+import { type MemberSettings, resolveAll, unknownVariableWarnings } from "../../../config/config.ts";
 import { withoutEtcdFile } from "../../../config/etcd-file.ts";
 import { ETCD_ONLY_FLAGS, isSwitch, presentName } from "../../../config/etcd-flags.ts";
 import { WHOLE_FILE } from "../../../config/exemptions.ts";
@@ -34,7 +34,8 @@ export function command(): Command {
     const inputs = inputsOf(command, readFile);
     const resolved = resolveAll(inputs);
     if (command.getOptionValue("printConfig") === true) {
-      for (const { message } of settingsLog(resolved)) console.error(`quorate: ${message}`);
+      const messages = [...settingsLog(resolved).map(({ message }) => message), ...unknownVariableWarnings(process.env)];
+      for (const message of messages) console.error(`quorate: ${message}`);
       return printConfig(resolved.settings);
     }
     const { serve } = await import("../../../serve.ts");
