@@ -39,7 +39,9 @@ const seen = new Map<string, Seen>();
 export async function scrapeMetrics(at: string, signal: AbortSignal): Promise<readonly Point[]> {
   const reply = await fetch(`${at}/metrics`, { signal }).catch(() => undefined);
   if (reply === undefined) throw new Error(`The member at ${new URL(at).host} is not responding.`);
-  if (reply.status === 404) throw new Error("This store has no metrics of its own. On Workers, the platform has them.");
+  // A Worker asks for a token before it looks at the path.
+  if (reply.status === 404 || reply.status === 401)
+    throw new Error("This store has no metrics of its own. On Workers, the platform has them.");
   if (!reply.ok) throw new Error(`The member at ${new URL(at).host} returned no metrics (status ${reply.status}).`);
   const scrape = { samples: samplesIn(await reply.text()), atMs: performance.now() };
   const before = seen.get(at);
