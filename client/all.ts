@@ -38,7 +38,7 @@ export function connect(options: ConnectOptions | string): FullClient {
  * ```ts
  * import { fromEnv } from "quorate-client/all";
  *
- * const q = fromEnv(); // in a Worker: fromEnv(env, ctx)
+ * const q = fromEnv(); // in a Worker: fromContext(c)
  * await q.kv.put("greeting", "hello");
  * ```
  */

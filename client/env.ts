@@ -35,7 +35,7 @@ interface EnvHost {
  * ```ts
  * import { fromEnv } from "quorate-client";
  *
- * const q = fromEnv(); // in a Worker: fromEnv(env, ctx)
+ * const q = fromEnv(); // in a Worker: fromContext(c)
  * await q.kv.put("greeting", "hello");
  * ```
  */
