@@ -18,6 +18,8 @@ test("a clean stop answers long polls, and waiters keep their place", async () =
   let server = await startServer(settings);
   onTestFinished(() => server.close());
   await server.serving;
+  // A new store begins to record requests a moment after its start.
+  await untilTrue(async () => (await fetch(`${url}/v1/kv/a`)).headers.has("quorate-repeats"), { what: () => "the header" });
   const etcdLock = { ...post, body: JSON.stringify({ name: btoa("etcd") }) };
   await textAt(`${url}/v3/lock/lock`, etcdLock);
   const q = connect(url);

@@ -18,7 +18,7 @@ async function prepare() {
   const directories = peers.map(() => tempDir("join"));
   const warnings: string[] = [];
   const logger: Logger = Object.assign(createLogger("error", false), { warn: (message: unknown) => void warnings.push(String(message)) });
-  const start = async (n: number, changed: Partial<Settings> = {}, rootPassword = "secret"): Promise<RunningServer> => {
+  const listen = async (n: number, changed: Partial<Settings> = {}, rootPassword = "secret"): Promise<RunningServer> => {
     const settings = {
       name: `m${n}`,
       "data-dir": directories[n]!,
@@ -30,6 +30,10 @@ async function prepare() {
     };
     const server = await startServer({ ...settings, ...changed }, { logger, rootPassword });
     onTestFinished(() => server.close());
+    return server;
+  };
+  const start: typeof listen = async (...args) => {
+    const server = await listen(...args);
     await server.serving;
     return server;
   };
@@ -44,7 +48,7 @@ async function prepare() {
     return (await members()).toSorted((a, b) => a.name.localeCompare(b.name)).map(({ id }) => id);
   };
   const untilWarning = (text: string): Promise<void> => expect.poll(() => warnings.splice(0).join("\n"), POLL).toContain(text);
-  return { start, cluster, untilVoters, untilWarning, warnings, directories, clients, peers, spare };
+  return { listen, start, cluster, untilVoters, untilWarning, warnings, directories, clients, peers, spare };
 }
 
 const ALONE = { join: undefined, "initial-cluster": undefined };
@@ -67,12 +71,12 @@ test("empty members form one cluster, and its founder replaces itself after losi
 });
 
 test("a member is replaced only after its former self has stopped", async () => {
-  const { start, untilVoters, untilWarning, spare } = await prepare();
+  const { listen, start, untilVoters, untilWarning, spare } = await prepare();
   await start(0, ALONE);
   const [former] = await Promise.all([start(1), start(2)]);
   const before = await untilVoters("m0", "m1", "m2");
   const newDisk = { "data-dir": tempDir("join") };
-  const replacing = start(1, { ...newDisk, "listen-client-urls": [spare[0]!], "listen-peer-urls": [spare[1]!] });
+  const replacing = listen(1, { ...newDisk, "listen-client-urls": [spare[0]!], "listen-peer-urls": [spare[1]!] });
   await untilWarning("still responds");
   expect(await untilVoters("m0", "m1", "m2")).toEqual(before);
   await former.close();
