@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { parseEnv } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { backdateExpiries } from "../helpers/backdate-expiries.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { quorate } from "../helpers/namespace-lab.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
@@ -108,6 +109,9 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     await send("PUT", "services/web/b?ttl=1h", { address: "127.0.0.1", version: "1.4.0" });
     const expired = async () => (await (await send("GET", "expired-services")).text()).match(/batch|pr-\d|web/g);
     await expect.poll(expired).toHaveLength(4);
+    const tooEarly = await admin("service remove --expired");
+    expect(tooEarly).toMatchObject({ code: 0, stderr: expect.stringContaining("pr-1 is kept, because callers may still be using") });
+    await backdateExpiries(send);
     const ofCi = await createToken("shop --service ci --allow services:*:read --allow services:pr-*:register");
     expect(await quorate("service", "remove", "--expired", "--endpoints", `${server.url}/ns/shop`, "--token", ofCi)).toMatchObject({
       code: 1,
@@ -194,6 +198,11 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
   test("doctor says when the tokens from before a rotation end", async () => {
     await admin("app rotate shop --service mail", "");
     expect(await linesOf(admin("doctor"), /^ok +service mail.*from before the rotation end at 2/)).toHaveLength(1);
+  });
+
+  test("after a revocation, it does not say that the earlier tokens end later", async () => {
+    await admin("app rotate shop --service mail --revoke", "");
+    expect(await linesOf(admin("doctor"), /^ok +service mail.*from before the rotation/)).toEqual([]);
   });
 
   test("a token that was refused once after its expiry is logged, and is a warning", async () => {

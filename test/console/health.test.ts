@@ -1,6 +1,6 @@
 /** The state of services, as the overview and the page of services show it. */
 import { expect, test } from "vitest";
-import { healthOf, isDismissible, sharesOf } from "../../console/parts/recipes/service-health.ts";
+import { healthOf, sharesOf } from "../../console/parts/recipes/service-health.ts";
 import { REMEMBERED_MS } from "../../core/recipes/registry/expired-service.ts";
 import type { ServiceStatus } from "../../core/recipes/registry/services.ts";
 
@@ -51,7 +51,7 @@ test("only services that callers ask for are down, the latest first, and harmles
     "drained ended 3",
     "old ended 3",
   ]);
-  expect(health.filter(isDismissible).map(({ name }) => name)).toEqual(["e", "drained", "old"]);
+  expect(health.filter((one) => one.isDismissible).map(({ name }) => name)).toEqual(["drained", "old"]); // e has only just expired
 });
 
 test("with a release that knows nothing of callers, every failure is an outage", () => {

@@ -3,6 +3,7 @@ import { parseEnv } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { connectAll } from "../../client/all.ts";
+import { backdateExpiries } from "../helpers/backdate-expiries.ts";
 import { chromiumProgram, launchChromium } from "../helpers/chromium.ts";
 import { quorate } from "../helpers/namespace-lab.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -66,6 +67,7 @@ describe.skipIf(chromiumProgram === undefined)("an outage among expired previews
     await send("PUT", "services/backfill/a?ttl=2s", { ...info, status: "draining" });
     await send("PUT", "services/prices/b?ttl=1h", info);
     await untilTrue(async () => (await recorded()).length === PREVIEWS.length + 2, { what: () => "all have expired" });
+    await backdateExpiries(send);
 
     // A user who may read only one service watches it on the page of all services, too.
     const reader = await createToken("shop --service reader --allow services:feature-13:read");

@@ -1,6 +1,6 @@
 /** The state of each service, from its registered and expired instances and from whether callers ask for it. */
 import { type DownService, isOutage } from "../../../client/diagnosis/incident.ts";
-import { type ExpiredService, downCauseOf, recentLosses } from "../../../core/recipes/registry/expired-service.ts";
+import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../core/recipes/registry/expired-service.ts";
 import { isUsable, statusesToPick } from "../../../core/recipes/registry/services.ts";
 import type { Instance } from "./instances.ts";
 
@@ -28,6 +28,8 @@ export interface ServiceHealth<One extends Registered = Instance> {
   /** Since when it has had no usable instance, if that is known. */
   readonly since?: number | undefined;
   readonly instances: readonly One[];
+  /** Whether only expired instances are left, and no caller asks for the service or may still be using them. */
+  readonly isDismissible: boolean;
   readonly counts: Readonly<Record<Instance["status"] | "expired", number>>;
 }
 
@@ -50,7 +52,9 @@ export function healthOf<One extends Registered>(
   const all = [...new Set([...registered.keys(), ...records.keys(), ...asked.keys()])].map((name): ServiceHealth<One> => {
     const [own, record] = [registered.get(name) ?? [], records.get(name)];
     const facts = { record, outage: asked.get(name), knowsCallers: outages !== undefined, time };
-    return { name, instances: own, counts: countsOf(own, record), ...judge(own, facts) };
+    const verdict = judge(own, facts);
+    const isNeeded = verdict.state === "down" || own.length > 0 || mayStillBeCalled(record?.instances ?? [], time ?? 0);
+    return { name, instances: own, counts: countsOf(own, record), isDismissible: !isNeeded, ...verdict };
   });
   const rank = ({ state }: ServiceHealth<One>): number => SERVICE_STATES.indexOf(state);
   const downSince = ({ state, since = 0 }: ServiceHealth<One>): number => (state === "down" ? since : 0);
@@ -86,9 +90,6 @@ function judge(instances: readonly Registered[], facts: Facts): Pick<ServiceHeal
   if (cause === undefined) return { state: "ended", since };
   return { state: !knowsCallers && isOutage({ cause }) ? "down" : WARNINGS[cause], cause, since };
 }
-
-/** Whether only expired instances are left of a service that nobody asks for. Callers of one that is down may still be using them. */
-export const isDismissible = ({ state, instances }: ServiceHealth<Registered>): boolean => state !== "down" && instances.length === 0;
 
 /** The fraction of the requests that each instance gets by its weight. Those that get none are left out. */
 export function sharesOf<One extends Registered>(instances: readonly One[]): ReadonlyMap<One, number> {

@@ -11,7 +11,7 @@ import { counted } from "../units.ts";
 import { When } from "../when.tsx";
 import { DismissExpired } from "./dismiss-expired.tsx";
 import { mentions } from "./instances.ts";
-import { SERVICE_STATES, type ServiceHealth, type ServiceState, isDismissible } from "./service-health.ts";
+import { SERVICE_STATES, type ServiceHealth, type ServiceState } from "./service-health.ts";
 
 const TONES: Readonly<Record<ServiceState, string>> = {
   down: "bad",
@@ -52,7 +52,7 @@ export function ServiceTable({ services }: { readonly services: readonly Service
           const count = services.filter((one) => one.state === state).length;
           return <FilterButton key={state} text={state} count={count} tone={TONES[state]} value={wanted} onInput={setWanted} />;
         })}
-        <DismissExpired names={found.filter(isDismissible).map(({ name }) => name)} />
+        <DismissExpired names={found.filter((one) => one.isDismissible).map(({ name }) => name)} />
       </Filter>
       {found.length === 0 && <Nothing>No matches among {counted(services.length, "service")}.</Nothing>}
       {found.length > 0 && (

@@ -37,6 +37,14 @@ export type DownCause = (typeof DOWN_CAUSES)[number];
 /** For this long, an expired instance is a warning if its service has no other one, and is shown if it has. */
 export const REMEMBERED_MS = 3_600_000;
 
+/** By default, callers that know of no other instance keep using an expired one for this long. */
+export const STILL_CALLED_MS = 300_000;
+
+/** Whether removing these instances could take a working one away from callers. */
+export function mayStillBeCalled(instances: readonly ExpiredInstance[], nowMs: number): boolean {
+  return recentLosses(instances, nowMs).some(({ expiredAt }) => nowMs - expiredAt < STILL_CALLED_MS);
+}
+
 /** The expired instances that are worth a warning although nobody asks for their service. */
 export function recentLosses(instances: readonly ExpiredInstance[], nowMs: number): ExpiredInstance[] {
   return instances.filter(({ expected, inMaintenance, expiredAt }) => {

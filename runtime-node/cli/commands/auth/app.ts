@@ -93,7 +93,8 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
     const url = namespace.settings.endpoints.join(",");
     const kept = overlap === undefined && saved["QUORATE_URL"] === url ? saved["QUORATE_TOKEN"] : undefined;
     const isKept = kept !== undefined && (await isCurrent(namespace, holder, kept, durationMs("--ttl", flags.ttl)));
-    const token = isKept ? kept : await issueToken(namespace, holder, flags);
+    // After a revocation, an overlap would be reported as a time in which the earlier tokens still work.
+    const token = isKept ? kept : await issueToken(namespace, holder, revoke ? { ...flags, overlap: "0s" } : flags);
     const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, ...(servesJobs && { [SECRET_VARIABLE]: secret }) };
     if (out === undefined) print.show({ simple: () => formatVariables(variables), json: () => variables });
     else {

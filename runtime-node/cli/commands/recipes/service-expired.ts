@@ -2,7 +2,7 @@
 import { type DownService, downText, expiredText } from "../../../../client/diagnosis/incident.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
-import { type ExpiredService, downCauseOf, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
+import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
 import type { Catalogue } from "../../../../core/discovery/instances.ts";
 import { isQuorateError, isReason } from "../../../../core/errors.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
@@ -54,24 +54,25 @@ export async function removeExpired({ cluster, print }: Run, name: string, id: s
   print.write(utf8Encode(id === undefined ? removedText(name) : `${shownName} is removed\n`));
 }
 
-/** Removes the services of which only expired instances are left. One that is down stays, because its callers may still be using these. */
+/** Removes the services of which only expired instances are left. Those stay that are down, or whose instances callers may still be using. */
 export async function removeAllExpired({ cluster, print, hintAtNamespaces }: Run): Promise<void> {
   const records = await readRecords(cluster);
   if (records === undefined) throw new NotFoundError("this server does not record expired instances");
-  const { services, outages } = records;
+  const { services, outages, time = 0 } = records;
   if (outages === undefined)
     throw new CommandError("this server cannot tell which services callers ask for. Upgrade it, or remove each service by its name");
   const { services: registered } = await listAllServices(cluster.client());
-  const expired = services.map(({ service }) => service).filter((name) => !registered.has(name));
+  const expired = services.filter(({ service }) => !registered.has(service));
   const down = new Set(outages.map(({ service }) => service));
   if (expired.length === 0) {
     printError("No service has only expired instances");
     hintAtNamespaces();
   }
   let refused = 0;
-  for (const name of expired) {
-    if (down.has(name)) {
-      printError(`${lineOf(name)} is kept, because callers ask for it`);
+  for (const { service: name, instances } of expired) {
+    if (down.has(name) || mayStillBeCalled(instances, time)) {
+      const why = down.has(name) ? "ask for it" : "may still be using an instance that expired within five minutes";
+      printError(`${lineOf(name)} is kept, because callers ${why}`);
       continue;
     }
     try {

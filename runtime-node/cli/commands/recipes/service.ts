@@ -124,8 +124,8 @@ To take a running instance out of traffic, use "quorate service maintenance".
 A service whose instances have all expired stays listed in the console until it returns, or until you remove them. Callers that have kept
 using these instances then stop.
 
---expired does this for every service that has no registered instance, except those that callers ask for. It names the services that you may
-not change, and then exits with 1.`;
+--expired does this for every service that has no registered instance, except those that callers ask for or that have lost one within five
+minutes. It names the services that you may not change, and then exits with 1.`;
 
 function remove(): Command {
   const command = newCommand("remove", "remove an instance, such as an old deployment, or the expired instances of a service")
