@@ -187,7 +187,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       for (const services of allServices()) yield { namespace: services.namespace, queues: await findDeadLetters(services) };
     },
     async *downServices() {
-      for (const services of allServices()) yield { namespace: services.namespace, down: (await findServiceProblems(services)).down };
+      for (const services of allServices()) yield { namespace: services.namespace, ...(await findServiceProblems(services)) };
     },
     appTokens: () =>
       [...ofNamespaces].map((app) => ({

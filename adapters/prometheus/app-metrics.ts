@@ -1,15 +1,13 @@
 /** What stops an application although the store works: services without a usable instance, and tokens that end. */
-import { type DownService, countByCause } from "../../core/api/v1/jobs/service-problems.ts";
+import { type ServiceProblems, countByCause } from "../../core/api/v1/jobs/service-problems.ts";
 import type { TokenProblem } from "../../core/replica/member-facts.ts";
 import { type Sample, limitSeries, namespaceLabel, seriesOfStores } from "./named-series.ts";
 import type { Labels, Page } from "./page.ts";
 
 /** The services without a usable instance in a store. */
-export interface StoreDownServices {
+export interface StoreDownServices extends ServiceProblems {
   /** undefined for the default store. */
   readonly namespace: string | undefined;
-  /** The worst first. */
-  readonly down: readonly DownService[];
 }
 
 /** The tokens of a namespace. */
@@ -50,6 +48,13 @@ export function addDownServices(page: Page, stores: () => AsyncIterable<StoreDow
       seriesOfStores(stores(), ({ namespace, down }) =>
         down.filter(({ asked }) => !asked).map(({ service, cause }) => [{ cause, name: service, namespace: namespaceLabel(namespace) }, 1]),
       ),
+  );
+  // Without names, because any reader can invent them.
+  const unknownHelp = "Names that callers keep asking this member for, and of which no instance is known.";
+  page.labelled("gauge", "quorate_services_unknown", unknownHelp, ["namespace"], () =>
+    seriesOfStores(stores(), ({ namespace, unknown }) =>
+      unknown.length === 0 ? [] : [[{ namespace: namespaceLabel(namespace) }, unknown.length]],
+    ),
   );
 }
 

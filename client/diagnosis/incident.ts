@@ -292,7 +292,8 @@ export function downText(one: Omit<DownService, "service">): string {
 }
 
 function downAdvice({ asked, since, cause }: DownService): string {
-  if (asked === true) return `. Callers ask for it, and it has had no usable instance${began(since)}. Provide one, or stop the callers`;
+  const duration = since === undefined ? "" : `, and it has had no usable instance${began(since)}`;
+  if (asked === true) return `. Callers ask for it${duration}. Provide an instance, or stop the callers`;
   if (cause !== "expired") return "";
   const end = asked === false ? ". No caller is known to ask for it, so this warning ends after an hour" : "";
   return `${end}. Start it again, or if it is no longer needed, run quorate service remove with its name`;

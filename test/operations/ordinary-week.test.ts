@@ -184,9 +184,10 @@ describe.skipIf(!hasPromtool || !hasRelease(NEWEST_RELEASE))(`an ordinary week (
 
   test("afterwards each outage begins an alert of its own, and doctor names it at a member that has none of its callers", async () => {
     const root = await new StoreAt(site.url).as("root", "pw");
-    await root.json("PUT", "/v1/services/ledger/first", ADDRESS);
+    const secret = { "quorate-secret": "s" };
+    expect((await root.fetch("PUT", "/v1/services/ledger/first", JSON.stringify(ADDRESS), secret)).ok).toBe(true);
     void keepCalling(() => root.json("GET", "/v1/services/ledger"), programs.signal);
-    await root.json("DELETE", "/v1/services/ledger/first");
+    expect((await root.fetch("DELETE", "/v1/services/ledger/first", undefined, secret)).ok).toBe(true);
     const ofDefaultStore = { alertname: "QuorateServiceDown", name: "ledger", namespace: "default", severity: "critical" };
 
     const cases = await Promise.all(OUTAGES.map(async (outage) => [outage, await Route.deploy(shop, outage.service)] as const));

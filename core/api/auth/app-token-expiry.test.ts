@@ -69,8 +69,22 @@ test("a replaced token is a warning while it is sent, and an outage once it keep
   expect(await findings()).toEqual(["warning sent rotation"]);
   member.advance(HOUR_MS);
   expect([await send(old), await findings()]).toEqual([401, ["warning refused rotation"]]);
-  await send(old, 3);
+  await send(old, 4);
   expect(await findings()).toEqual(["bad failing rotation"]);
+  member.advance(15 * MINUTE_MS);
+  expect(await findings()).toEqual([]);
+});
+
+test("a token counts as sent while a watch is open with it, until it ends", async () => {
+  const { token } = await issue("365d");
+  const headers = { authorization: `Bearer ${token}`, accept: "text/event-stream" };
+  const { body } = await app.fetch(new Request("http://store.test/v1/watch?key=a", { headers }));
+  const reader = body!.getReader();
+  await reader.read();
+  member.advance(HOUR_MS);
+  await rotate("1h");
+  expect(await findings()).toEqual(["warning sent rotation"]);
+  await reader.cancel();
   member.advance(15 * MINUTE_MS);
   expect(await findings()).toEqual([]);
 });
@@ -114,7 +128,7 @@ test("the last token is a warning until it was unused for a day, and a note afte
   expect(await findings()).toEqual(["warning unknown expiry"]);
   member.advance(20 * DAY_MS);
   expect(await findings()).toEqual(["ok unused expiry"]);
-  await send(only, 3);
+  await send(only, 4);
   expect(await findings()).toEqual(["bad failing expiry"]);
 });
 
@@ -136,7 +150,7 @@ test("a revoked token is reported while it is sent", async () => {
   const leaked = await issue("365d");
   await post("tokens/revoke", { id: leaked.id });
   expect(await findings()).toEqual([]);
-  await send(leaked, 3);
+  await send(leaked, 4);
   expect(await findings()).toEqual(["bad failing revocation"]);
 });
 

@@ -2,7 +2,7 @@
 import { TOKEN_USES, type TokenProblem } from "../../replica/member-facts.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { isSustained } from "../usage/activity.ts";
-import { SENT_WITHIN_MS, type TokenUse, endOf, tokenUsesOf } from "../usage/token-use.ts";
+import { SENT_WITHIN_MS, type TokenUse, endOf, recordTokenStreams, tokenUsesOf } from "../usage/token-use.ts";
 import { appUsersOf, isAppNamespace, serviceOfUser } from "./app-namespace.ts";
 import { hasOtherAppToken } from "./revoked-token-use.ts";
 import { readGenerations } from "./token-generations.ts";
@@ -38,6 +38,7 @@ export function readFirstTokenEnd(store: StoreView): number | undefined {
 
 /** The worst problem of each user of an app, by what this member has been sent. @param isUnused whether a user is known to be unused */
 export function findTokenProblems(store: StoreView, nowMs: number, isUnused: (user: string) => boolean = () => false): TokenProblem[] {
+  recordTokenStreams(store);
   const uses = tokenUsesOf(store);
   return worstOfEachUser([
     ...(isAppNamespace(store.auth) ? uses.flatMap((use) => problemOfUse(use, nowMs) ?? []) : []),
@@ -66,7 +67,7 @@ export function worstOfEachUser(problems: readonly TokenProblem[]): TokenProblem
 
 /** Sorts problems, the worst first. */
 export const byUrgency = (a: TokenProblem, b: TokenProblem): number =>
-  TOKEN_USES.indexOf(a.use) - TOKEN_USES.indexOf(b.use) || a.endsAt - b.endsAt;
+  TOKEN_USES.indexOf(a.use) - TOKEN_USES.indexOf(b.use) || a.endsAt - b.endsAt || (b.sentAt ?? 0) - (a.sentAt ?? 0);
 
 const hasSentToken = (uses: readonly TokenUse[], user: string, nowMs: number): boolean =>
   uses.some((use) => use.user === user && nowMs - use.sentMs < UNUSED_AFTER_MS);

@@ -2,12 +2,14 @@
  * Verifies scoped tokens of requests. Checking a signature takes time, so it is done before a request is handled, and once for each token.
  * What the token allows is checked for every request.
  */
+import type { OnRevoked } from "../../replica/member.ts";
 import type { TokenKey } from "../../store/auth/auth-change.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { Scope } from "../../tokens/scope.ts";
 import { derivationOf, isScopedToken, readToken, verifyToken } from "../../tokens/scoped-token.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
+import { addTokenStream } from "../usage/token-use.ts";
 import { appTokenOf } from "./app-token.ts";
 import { type Caller, formatPermissionsKey } from "./caller.ts";
 import type { RevocationMonitor } from "./revocation-monitor.ts";
@@ -20,7 +22,8 @@ interface VerifiedToken {
   readonly permissionsKey: string;
   /** The signing key. If the cluster has a new one, the token is invalid. */
   readonly key: TokenKey;
-  readonly isRevoked: (wallMs: number) => boolean;
+  /** Each call counts as a use of the token. */
+  readonly isCurrent: () => boolean;
 }
 
 /** For about 4,000 valid tokens with two entries each. */
@@ -73,17 +76,21 @@ export class ScopedTokenReader {
   callerOf(request: Credentials): Caller {
     const known = this.#byRequest.get(request);
     if (known === undefined) return INVALID;
-    const { user, scope, ref, key, isRevoked, permissionsKey } = known;
+    const { user, scope, ref, isCurrent, permissionsKey } = known;
     const { id, derivation } = ref;
-    const { wallMs, revocations } = this.#options;
-    // By ID, because restoring a snapshot replaces the object.
-    const isCurrent = (): boolean => {
-      const nowMs = wallMs();
-      // The revocation check comes before that of the time, because it also records the use of a token that has expired.
-      return key.id === this.#key()?.id && !isRevoked(nowMs) && scope.isInTime(nowMs);
-    };
     if (!isCurrent() || (scope.isForOneRequest && !scope.allowsAct(request.act))) return { user: null, tokenId: id };
-    return { user, scope, isCurrent, tokenId: id, derivation, permissionsKey, onRevoked: revocations.of(ref, user) };
+    return { user, scope, isCurrent, tokenId: id, derivation, permissionsKey, onRevoked: this.#onRevoked(known) };
+  }
+
+  /** Every stream listens for the revocation of its token, so that also tells which tokens have one. */
+  #onRevoked({ ref, user, isCurrent }: VerifiedToken): OnRevoked {
+    const { member, revocations } = this.#options;
+    return (listener) => {
+      const ends = [revocations.of(ref, user)(listener), addTokenStream(member.store, isCurrent)];
+      return () => {
+        for (const end of ends) end();
+      };
+    };
   }
 
   async #verify(request: Credentials, token: string): Promise<void> {
@@ -102,9 +109,15 @@ export class ScopedTokenReader {
     const derivation = (await derivationOf(token)) || undefined;
     const ref = { id, derivation, kid: key.id };
     const permissionsKey = formatPermissionsKey({ user, tokenId: id, derivation, scope });
-    const { member } = this.#options;
+    const { member, wallMs } = this.#options;
     const isRevoked = prepareRevocationCheck(member, ref, user, appTokenOf(member.store, verified.root));
-    const known = { user, ref, scope, key, permissionsKey, isRevoked };
+    // By ID, because restoring a snapshot replaces the object.
+    const isCurrent = (): boolean => {
+      const nowMs = wallMs();
+      // The revocation check comes before that of the time, because it also records the use of a token that has expired.
+      return key.id === this.#key()?.id && !isRevoked(nowMs) && scope.isInTime(nowMs);
+    };
+    const known = { user, ref, scope, key, permissionsKey, isCurrent };
     this.#cache.set(token, known, token.length + permissionsKey.length + scope.bytes + CHECK_BYTES * verified.restrictions.length);
     this.#byRequest.set(request, known);
   }

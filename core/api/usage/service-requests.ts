@@ -7,7 +7,7 @@ import { isName, kindPrefix, nameOfSegment } from "../../recipes/names.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import { type Activity, PAUSE_MS_MAX, extend } from "./activity.ts";
+import { type Activity, PAUSE_MS_MAX, extend, extendByStream, newActivity } from "./activity.ts";
 
 const PREFIX = kindPrefix("services");
 /** Names that are known to be services. */
@@ -37,7 +37,7 @@ export class ServiceRequests {
   /** Records that a watch is open. A watcher reads the list first, so if that read is forgotten, the watch is older than any record. */
   addWatch(segment: Bytes, nowMs: number): void {
     const activity = this.#known.get(segment) ?? this.#begin(segment, -Infinity, false);
-    if (activity !== undefined) activity.lastMs = nowMs;
+    if (activity !== undefined) extendByStream(activity, nowMs);
   }
 
   /** Whether a request has found the service, or `markKnown` was called. */
@@ -61,7 +61,7 @@ export class ServiceRequests {
   /** Puts a name that is not known yet at the end of its map. @returns undefined if no service can have this name */
   #begin(segment: Bytes, firstMs: number, isKnown: boolean): Activity | undefined {
     if (!isName(nameOfSegment(segment))) return undefined;
-    const activity = this.#unknown.get(segment) ?? { firstMs, lastMs: firstMs };
+    const activity = this.#unknown.get(segment) ?? newActivity(firstMs);
     this.#unknown.delete(segment);
     const [names, max] = isKnown ? [this.#known, KNOWN_MAX] : [this.#unknown, UNKNOWN_MAX];
     if (names.size === max) names.delete(names.keys().next().value!);

@@ -3,7 +3,7 @@
  * and a program that is still running sends its token again after a restart.
  */
 import type { StoreView } from "../../store/store-view.ts";
-import { type Activity, extend } from "./activity.ts";
+import { type Activity, extend, newActivity } from "./activity.ts";
 
 /** Tokens for each store. One that is dropped returns with its next request. */
 const TOKENS_MAX = 256;
@@ -43,7 +43,7 @@ export function recordTokenUse({ prefixVersions }: StoreView, token: AppToken, e
   use.sentMs = nowMs;
   use.endedByMs = endedByMs;
   if (nowMs < Math.min(token.expiresAtMs, endedByMs)) delete use.refused;
-  else extend((use.refused ??= { firstMs: nowMs, lastMs: nowMs }), nowMs);
+  else extend((use.refused ??= newActivity(nowMs)), nowMs);
 }
 
 function add(uses: Map<string, TokenUse>, use: TokenUse): TokenUse {
@@ -54,6 +54,33 @@ function add(uses: Map<string, TokenUse>, use: TokenUse): TokenUse {
 
 /** The tokens that this member has been sent. */
 export const tokenUsesOf = ({ prefixVersions }: StoreView): TokenUse[] => [...(byStore.get(prefixVersions)?.values() ?? [])];
+
+/** For each token with open streams, the function that records its use, and their number. */
+const streamsByStore = new WeakMap<StoreView["prefixVersions"], Map<RecordUse, number>>();
+
+/** @returns whether the token is still valid */
+type RecordUse = () => boolean;
+
+/** Counts a stream as a use of its token, although it makes no requests. @returns the function to call at its end */
+export function addTokenStream({ prefixVersions }: StoreView, recordUse: RecordUse): () => void {
+  if (!streamsByStore.has(prefixVersions)) streamsByStore.set(prefixVersions, new Map());
+  const streams = streamsByStore.get(prefixVersions)!;
+  streams.set(recordUse, (streams.get(recordUse) ?? 0) + 1);
+  let isOpen = true;
+  return () => {
+    if (!isOpen) return;
+    isOpen = false;
+    const others = (streams.get(recordUse) ?? 0) - 1;
+    if (others > 0) streams.set(recordUse, others);
+    else streams.delete(recordUse);
+  };
+}
+
+/** Records the use of the tokens that have an open stream. After a token's end, only requests show that anything still needs it. */
+export function recordTokenStreams({ prefixVersions }: StoreView): void {
+  const streams = streamsByStore.get(prefixVersions);
+  for (const recordUse of streams?.keys() ?? []) if (!recordUse()) streams!.delete(recordUse);
+}
 
 /** When and why a token ends. The time of a revocation is not stored, so that of the first refusal stands for it. */
 export function endOf({ expiresAtMs, endedByMs, refused, sentMs }: TokenUse): { readonly atMs: number; readonly cause: TokenEndCause } {

@@ -317,6 +317,20 @@ tests:
               summary: The service reports in shop is out of traffic
               description: All its instances are draining, in maintenance or have weight 0. No caller is known to ask for it.
               runbook: A service is down
+  - name: requests for names without a known instance are one warning
+    interval: 1m
+    input_series:
+      - { series: 'quorate_services_unknown{job="quorate",instance="a",namespace="shop"}', values: "1 2 3x8" }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: QuorateServiceUnknown, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: QuorateServiceUnknown
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+            exp_annotations:
+              summary: Callers in shop keep asking for a service of which no instance is known
+              description: Its name may be wrong, or its last instance is older than the history. Run quorate doctor for the name.
+              runbook: A service is down
   - name: a replaced token that ends after 7 hours is still sent, and then refused
     interval: 1m
     input_series:

@@ -234,6 +234,14 @@ groups:
           summary: "The service {{ $labels.name }} in {{ or $labels.exported_namespace $labels.namespace }} is out of traffic"
           description: All its instances are draining, in maintenance or have weight 0. No caller is known to ask for it.
           runbook: A service is down
+      - alert: QuorateServiceUnknown
+        expr: max by (job, release, namespace, exported_namespace) (quorate_services_unknown{job="quorate"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Callers in {{ or $labels.exported_namespace $labels.namespace }} keep asking for a service of which no instance is known"
+          description: Its name may be wrong, or its last instance is older than the history. Run quorate doctor for the name.
+          runbook: A service is down
       # `for` leaves time to deploy the new token after a rotation.
       - alert: QuorateAppTokenExpiresSoon
         expr: min by (job, release, namespace, exported_namespace, user) (quorate_app_token_end_timestamp_seconds{job="quorate", use!="failing"})

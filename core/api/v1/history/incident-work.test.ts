@@ -32,7 +32,7 @@ const scan = (user = ""): Promise<Work> => workOf(services, { user });
 
 test("nothing is stalled in an empty store", async () => {
   const none = { count: 0, first: [] };
-  expect(await scan()).toEqual({ down: none, failing: none, held: none, still: none });
+  expect(await scan()).toEqual({ down: none, downCount: 0, failing: none, held: none, still: none });
 });
 
 test("instances with a failing check are reported with its output, critical ones first", async () => {

@@ -3,7 +3,9 @@ import { type Bytes, standalone } from "../../../bytes/bytes.ts";
 import { isEntrySegment } from "../../../recipes/registry/registry.ts";
 import { isUsable } from "../../../recipes/registry/services.ts";
 import type { KeyValue } from "../../../store/command.ts";
+import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
+import { SUSTAINED_MS } from "../../usage/activity.ts";
 import type { V1Services } from "../framework/services.ts";
 import { writtenAt } from "../history/revisions.ts";
 import { SERVICES, instanceAt, instancesUnder, segmentOfInstance } from "./service-scans.ts";
@@ -18,6 +20,15 @@ function isUsableKey(kv: KeyValue): boolean {
   if (!MAY_BE_UNUSABLE.test(kv.value)) return true;
   const instance = instanceAt(kv);
   return instance !== undefined && isUsable(instance);
+}
+
+/** An instance that has lasted less than a restart takes, as in a crash loop, has not ended the earlier loss. */
+function timeOfLoss(store: StoreView, { kv, prev }: Pick<WatchEvent, "kv" | "prev">, earlierMs: number | undefined): number | undefined {
+  const lostMs = writtenAt(store, kv.modRevision);
+  const registeredMs = prev === null ? undefined : writtenAt(store, prev.createRevision);
+  if (lostMs === undefined || registeredMs === undefined || earlierMs === undefined) return lostMs;
+  const isShortSuccessor = registeredMs >= earlierMs && lostMs - registeredMs < SUSTAINED_MS;
+  return isShortSuccessor ? earlierMs : lostMs;
 }
 
 /** Reads each revision at most once, and only when `update` is called. */
@@ -76,7 +87,8 @@ export class ServiceLosses {
     if (!isEntrySegment(kv.key.slice(instancesUnder(segment).key.length))) return;
     const wasUsable = prev === null ? type === "delete" : isUsableKey(prev);
     const isLoss = wasUsable && (type === "delete" || !isUsableKey(kv));
-    const lostAtMs = isLoss ? writtenAt(member.store, kv.modRevision) : this.#lostAtMs.get(segment);
+    const earlierMs = this.#lostAtMs.get(segment);
+    const lostAtMs = isLoss ? timeOfLoss(member.store, { kv, prev }, earlierMs) : earlierMs;
     this.#lostAtMs.delete(segment);
     if (this.#lostAtMs.size === NAMES_MAX) this.#lostAtMs.delete(this.#lostAtMs.keys().next().value!);
     this.#lostAtMs.set(standalone(segment), lostAtMs);

@@ -107,10 +107,28 @@ test("reports and the list of all services are no callers, and no request writes
 
 test("restarts that take 15 seconds are no outage, however many follow each other", async () => {
   for (let restart = 0; restart < 5; restart++) {
-    await removeOrders();
+    await register("orders/a");
+    await keepAsking(3, 10_000);
+    await send("DELETE", "services/orders/a");
     await keepAsking(5, 3_000);
     expect(await findings()).toEqual([]);
   }
+});
+
+test("a release that keeps crashing after two seconds is an outage", async () => {
+  for (let crash = 0; crash < 2; crash++) {
+    await register("orders/a");
+    await keepAsking(2, 1_000);
+    await send("DELETE", "services/orders/a");
+    await keepAsking(15, 1_000);
+  }
+  expect(await findings()).toEqual(["down orders removed"]);
+});
+
+test("an operator who looks three times is no outage, although each look makes several requests", async () => {
+  await removeOrders();
+  await keepAsking(2, 100_000, () => Promise.all([pick(), pick()]));
+  expect(await findings()).toEqual([]);
 });
 
 test("after scaling to zero, the time counts from the first request that finds no instance", async () => {
@@ -183,12 +201,12 @@ test("invented names are no outage, use bounded memory, and displace no service"
   await send("DELETE", "services/orders/a");
   await store.run(store.compact());
   const invented = Array.from({ length: 3 * UNKNOWN_MAX }, (_, n) => `invented-${n}`);
-  await keepAsking(2, 15_000, async () => {
+  await keepAsking(3, 15_000, async () => {
     await pick();
     for (const name of invented) await pick(name);
   });
   expect(await findings()).toEqual(["down orders removed"]);
-  await keepAsking(2, 15_000, () => pick("typo"));
+  await keepAsking(3, 15_000, () => pick("typo"));
   expect((await report()).unknownServices).toEqual({ count: 1, first: ["typo"] });
 });
 
@@ -235,9 +253,10 @@ test("no random sequence of ordinary events is an outage, and the outage that fo
         expect((await report()).state).toBe("ok");
       }
       await removeOrders();
-      await keepAsking(Math.ceil(21_000 / pauseMs), pauseMs);
+      await keepAsking(Math.max(3, Math.ceil(21_000 / pauseMs)), pauseMs);
       expect((await report()).summary).toBe("The service orders is down.");
       await register("orders/a");
+      await store.advance(MINUTE_MS);
     },
   );
   await fc.assert(week, { numRuns: 20 });
