@@ -83,7 +83,10 @@ test("explains a lost quorum in one sentence, and what still works", async () =>
     const whole = (await doctor("--endpoints", one!.url)).stdout;
     for (const { name } of cluster.members) {
       expect(whole).toMatch(
-        new RegExp(`^ok {6}member ${name}: (leader|follower), version \\S+, \\d+ log entries behind, .* free, .*clock agrees$`, "m"),
+        new RegExp(
+          `^ok {6}member ${name}: (leader|follower), version \\S+( \\(\\w+\\))?, \\d+ log entries behind, .* free, .*clock agrees$`,
+          "m",
+        ),
       );
     }
     expect((await fetch(`${one!.url}/v1/kv/app/a`, { method: "PUT", body: "1" })).status).toBe(201);

@@ -14,7 +14,7 @@ export function incidentSuite(lab: () => ConsoleLab): void {
       await lab().open("incident");
       const verdict = page.getByRole("region", { name: "What is wrong" });
       await verdict.getByText(`${killed} cannot be reached from`).waitFor();
-      await verdict.getByText("Everything works.").waitFor();
+      await verdict.getByText("The store accepts all requests.").waitFor();
       await lab().button("Copy systemctl start quorate", verdict).waitFor();
       await page.locator(`tr[data-member=${killed}][data-reachable=false]`).waitFor();
       const other = page.locator("tr[data-reachable=true]").first();

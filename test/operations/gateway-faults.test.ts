@@ -89,6 +89,7 @@ describe.skipIf(!hasPromtool)("the gateway guide's system (skipped without promt
     expect(await warnings()).toEqual(expiring);
 
     await route.issueGatewayToken("rotate", "--overlap 3h");
+    expect(await route.works()).toBe(true); // the running gateway may send no request for two seconds
     expect(await warnings()).toEqual({
       code: 0,
       complaints: [expect.stringMatching(/still being sent, last at \S+, is from before the last rotation, and ends at/)],
