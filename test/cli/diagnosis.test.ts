@@ -104,7 +104,7 @@ const FAILURES: readonly (readonly [string, RegExp, string, () => Promise<string
       const [real, wrong] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
       const flags = ["--name", "b", "--listen-peer-urls", real!, "--initial-advertise-peer-urls", wrong!, "--join", url];
       const joining = await server({ flags, waitReady: false });
-      await untilTrue(() => joining.output().includes("ready to serve"), { what: () => joining.output() });
+      await untilTrue(() => joining.output().includes("so it stays a learner"), { what: () => joining.output() });
       return url;
     },
   ],

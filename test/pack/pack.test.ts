@@ -75,7 +75,7 @@ describe("the package", () => {
     }
     const strange = paths.filter(
       (path) =>
-        !/^(LICENSE|README\.md|CHANGELOG\.md|package\.json|runtime-node\/(quorate|one-arena)\.js|runtime-node\/deploy\/(quorate\.service|helm\/.*|observability\/(alerts\.yaml|dashboard\.json))|adapters\/grpc\/proto\/.*\.proto|dist\/(core|adapters|client|testing|runtime-node|runtime-browser|runtime-worker)\/.*\.(js|d\.ts)|dist\/quorate\/([\w.-]+\.js|licences\.txt)|dist\/console\/(index\.html|assets\/(main|console|part|icon|shared-worker)-\w+\.(js|css|svg)))$/.test(
+        !/^(LICENSE|README\.md|CHANGELOG\.md|package\.json|dist\/commit\.txt|runtime-node\/(quorate|one-arena)\.js|runtime-node\/deploy\/(quorate\.service|helm\/.*|observability\/(alerts\.yaml|dashboard\.json))|adapters\/grpc\/proto\/.*\.proto|dist\/(core|adapters|client|testing|runtime-node|runtime-browser|runtime-worker)\/.*\.(js|d\.ts)|dist\/quorate\/([\w.-]+\.js|licences\.txt)|dist\/console\/(index\.html|assets\/(main|console|part|icon|shared-worker)-\w+\.(js|css|svg)))$/.test(
           path,
         ),
     );
