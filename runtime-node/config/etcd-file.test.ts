@@ -158,6 +158,12 @@ describe("a member of 0.8", () => {
     expect(() => serveSettings([], { ETCD_DISCOVERY_SRV: "example.com" })).toThrow("is not supported");
   });
 
+  test("keeps the exemptions that 0.9 has stored, and no others", () => {
+    writeFileSync(`${USUAL}/ignored-settings`, "name\nwal-dir\n");
+    expect([...read("name: a", { ETCD_WAL_DIR: "w" }).ignored.keys()]).toEqual(["name", "wal-dir"]);
+    expect(() => read("proxy: on")).toThrow("is not supported");
+  });
+
   test.each(["name: [a", "max-txn-ops: many", ""])("starts without the unusable file %j, until it has once applied it", (text) => {
     const { settings, ignored } = started(read(text));
     expect(settings["data-dir"]).toBe(USUAL);
