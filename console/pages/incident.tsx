@@ -377,7 +377,7 @@ function Failures({ report }: { readonly report: Report }) {
       <Table label="Jobs, queues and apps with a problem" columns={["Name", "Problem"]}>
         {rows.map(([title, problem]) => (
           <tr key={`${title} ${problem}`}>
-            <th scope="row">
+            <th scope="row" class="long">
               <Name text={title} />
             </th>
             <td class="long">
