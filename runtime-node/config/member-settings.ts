@@ -42,7 +42,13 @@ export function inputsOf(
   const overridden =
     ofEtcd === undefined || ofEtcd === own ? [] : [`${own} is read instead of ${ofEtcd}, the file in ${ETCD_FILE_VARIABLE}`];
   const inputs = { flags, environment, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
-  const withExemptions = { ...inputs, exemptions: exemptionsOf(inputs) };
-  if (file !== undefined) checkOwnFile(withExemptions);
-  return withExemptions;
+  return { ...inputs, exemptions: exemptionsOf(inputs) };
+}
+
+/** Like `inputsOf`, for the start of a member. Other commands may use an empty directory beside its data, for example to restore. */
+export function startInputsOf(...args: Parameters<typeof inputsOf>): SettingInputs {
+  const inputs = inputsOf(...args);
+  const hasOwnFile = inputs.file !== undefined && inputs.file.overridesEtcdVariables !== true;
+  if (hasOwnFile) checkOwnFile(inputs);
+  return inputs;
 }

@@ -57,6 +57,14 @@ test("--print-config warns of a misspelled variable, as a start does", async () 
   expect(stderr).toContain("did you mean ETCD_CLIENT_CERT_AUTH?");
 });
 
+test("a restore may use the empty directory in ETCD_DATA_DIR beside the data of the settings file, but a start may not", async () => {
+  await restore();
+  const [file, variables] = [join(folder, "own.yml"), { ETCD_DATA_DIR: join(folder, "other") }];
+  writeFileSync(file, `data-dir: ${data}`);
+  expect(await quorate(variables, "serve", "--config-file", file, "--print-config")).toMatchObject({ code: 2 });
+  expect(await quorate(variables, "snapshot", "restore", backup, "--config-file", file)).toMatchObject({ code: 0 });
+});
+
 test("a founder that was restored without its settings refuses every start", async () => {
   const { stdout } = await restore();
   const alone = { "data-dir": data, "listen-client-urls": [], "listen-peer-urls": ["http://127.0.0.1:0"] };

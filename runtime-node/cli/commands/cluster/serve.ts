@@ -4,7 +4,7 @@ import { type MemberSettings, resolveAll, unknownVariableWarnings } from "../../
 import { withoutEtcdFile } from "../../../config/etcd-file.ts";
 import { ETCD_ONLY_FLAGS, isSwitch, presentName } from "../../../config/etcd-flags.ts";
 import { WHOLE_FILE } from "../../../config/exemptions.ts";
-import { configFileOf, inputsOf } from "../../../config/member-settings.ts";
+import { configFileOf, startInputsOf } from "../../../config/member-settings.ts";
 import { settingsLog } from "../../../config/settings-log.ts";
 import { SETTING_NAMES, type SettingName, type Settings, defaultOf, isBoolean, metaOf, variableOf } from "../../../config/settings.ts";
 
@@ -31,7 +31,7 @@ export function command(): Command {
   command.addHelpText("after", SERVE_EXAMPLES);
   command.action(async () => {
     const readFile = configFileOf(command) === undefined ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
-    const inputs = inputsOf(command, readFile);
+    const inputs = startInputsOf(command, readFile);
     const resolved = resolveAll(inputs);
     if (command.getOptionValue("printConfig") === true) {
       const messages = [...settingsLog(resolved).map(({ message }) => message), ...unknownVariableWarnings(process.env)];
@@ -39,7 +39,7 @@ export function command(): Command {
       return printConfig(resolved.settings);
     }
     const { serve } = await import("../../../serve.ts");
-    const reread = (): MemberSettings => resolveAll(inputsOf(command, readFile));
+    const reread = (): MemberSettings => resolveAll(startInputsOf(command, readFile));
     // Only a start shows whether the file's certificates and addresses can be used.
     const mayIgnoreFile = inputs.file?.overridesEtcdVariables === true && inputs.exemptions?.allows(WHOLE_FILE) === true;
     const withoutFile = (problem: string): MemberSettings => resolveAll(withoutEtcdFile(inputs, problem));
