@@ -50,6 +50,11 @@ export class ServiceRequests {
     if (this.#unknown.has(segment)) this.#begin(segment, 0, true);
   }
 
+  /** Forgets the requests for a service that an operator has removed, because they may have been the operator's own. */
+  restart(segment: Bytes, nowMs: number): void {
+    for (const names of [this.#known, this.#unknown]) if (names.has(segment)) names.set(segment, newActivity(nowMs));
+  }
+
   /** Forgets the services that are no longer requested, and returns the others. */
   current(nowMs: number): (readonly [segment: Bytes, activity: Activity])[] {
     for (const names of [this.#known, this.#unknown]) {

@@ -131,6 +131,18 @@ test("an operator who looks three times is no outage, although each look makes s
   expect(await findings()).toEqual([]);
 });
 
+test("an operator who looks, removes an expired service and looks again is no outage", async () => {
+  await register("orders/a", "2s");
+  await store.advance(3_000);
+  await keepAsking(2, 20_000);
+  await store.advance(4 * MINUTE_MS);
+  await send("DELETE", "expired-services/orders");
+  await pick();
+  expect(await findings()).toEqual([]);
+  await keepAsking(5, 5_000);
+  expect(await findings()).toEqual(["down orders removed"]);
+});
+
 test("after scaling to zero, the time counts from the first request that finds no instance", async () => {
   await register("orders/a");
   await keepAsking(10, 5_000);

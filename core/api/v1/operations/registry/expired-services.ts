@@ -11,6 +11,7 @@ import { nameOf } from "../../../auth/caller.ts";
 import { readKey } from "../../../read-keys.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
+import { serviceRequestsOf } from "../../../usage/service-requests.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
@@ -89,6 +90,7 @@ const forget = operation("DELETE", "/v1/expired-services/{name}", () => ({
       const write = instances.length === 0 ? deleteOp(oneKey(key)) : putOp(key, encodeRecord({ ...record!, instances }));
       const { succeeded } = await root.store.txn(txnOf([modifiedAt(key, kv.modRevision)], [write]), { signal });
       if (!succeeded) continue;
+      serviceRequestsOf(store).restart(segmentOf(name), services.host.clockMs());
       // The write is root's, so the audit log would not show who asked for it.
       member.audit?.record({ operation: "expiredServiceForget", subject: name });
       return empty(204);
