@@ -1,4 +1,4 @@
-/** The packages as they are published. `.ci/run` packs them once, and names their folder in `QUORATE_TEST_TARBALLS`. */
+/** The packages as they are published. `.ci/run` or packed-command.ts packs them once, and names their folder in `QUORATE_TEST_TARBALLS`. */
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
