@@ -2,12 +2,7 @@
  * The labels of an instance: optional texts that describe it, such as its zone. The API, expiry records, the timeline, Prometheus targets
  * and the console take them from here. After a text field is added to `ServiceInfo`, the compiler asks for its title.
  */
-import type { ServiceInfo } from "./services.ts";
-
-type TextField = { [Name in keyof ServiceInfo]-?: string extends ServiceInfo[Name] ? Name : never }[keyof ServiceInfo];
-
-/** The name of a label. */
-export type Label = Exclude<TextField, "address" | "scheme">;
+import type { Label, ServiceInfo } from "./services.ts";
 
 /** The labels that an instance has. */
 export type Labels = Readonly<Pick<ServiceInfo, Label>>;

@@ -31,7 +31,6 @@ import { warnUnknown } from "../unknown-options.ts";
 import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { urlInAddress } from "./address-url.ts";
 import { WatchedList } from "./watched-list.ts";
-import type { Label } from "./instance-labels.ts";
 
 const KIND = "services";
 
@@ -64,6 +63,11 @@ export interface ServiceInfo {
   /** How the server checks the instance. Default: it does not. Only the reported status and the lease count then. */
   check?: ServiceCheck | undefined;
 }
+
+type TextField = { [Name in keyof ServiceInfo]-?: string extends ServiceInfo[Name] ? Name : never }[keyof ServiceInfo];
+
+/** A field that only describes an instance: see instance-labels.ts. */
+export type Label = Exclude<TextField, "address" | "scheme">;
 
 /** A registered instance of a service. */
 export interface Instance extends ServiceInfo {
