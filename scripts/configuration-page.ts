@@ -40,7 +40,7 @@ const OTHERS_HEAD = `## Other settings of etcd
 Each setting of etcd 3.4 to 3.7 that is not listed above is either refused or logged, in the same way as a flag, as a variable and in a file. An empty value counts as unset. Settings above that were experimental also keep their prefix \`experimental-\`.
 `;
 
-const EXEMPT = `### Members with data of 0.8
+const EXEMPT = `### Members with older data
 
 Releases up to 0.8 ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member with their data still starts, and logs an error for everything that it ignores:
 
