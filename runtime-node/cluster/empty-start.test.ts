@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { readSettings } from "../config/config.ts";
 import { emptyStartLines } from "./empty-start.ts";
@@ -8,14 +8,6 @@ import { emptyStartLines } from "./empty-start.ts";
 function logOf(environment: Record<string, string>): string[] {
   return emptyStartLines(readSettings({}, environment), environment).map(({ level, message }) => `${level}: ${message}`);
 }
-
-test("an empty start names the data in etcd's default directory", () => {
-  const workingDirectory = process.cwd();
-  onTestFinished(() => process.chdir(workingDirectory));
-  process.chdir(tempDir("empty-start"));
-  mkdirSync("a.etcd/member", { recursive: true });
-  expect(logOf({ ETCD_NAME: "a" })).toEqual([expect.stringMatching(/^warn: .*a\.etcd has data of etcd/)]);
-});
 
 test("an empty start names a member's data in a subdirectory or in the default directory", () => {
   const parent = tempDir("empty-start");

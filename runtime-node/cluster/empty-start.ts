@@ -2,7 +2,7 @@
  * Warns when a member starts empty although its operator may expect data. It cannot refuse, because a first start looks the same. A failed
  * restore leaves no marker either: scripts that restore whenever a volume is empty would not try again.
  */
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { type SettingInputs, readVariable } from "../config/config.ts";
 import { defaultVariableOf } from "../config/deployment-defaults.ts";
@@ -27,9 +27,6 @@ export function emptyStartLines(settings: Settings, environment: SettingInputs["
   const remedy = "To use that data, stop the member and set --data-dir or QUORATE_DATA_DIR to that directory";
   const warnings = [...others].map((other) => `${start}, but ${other} has a member's data. ${remedy}`);
   if (inDefault === "unreadable") warnings.push(`${start}, but the default directory ${byDefault} cannot be read and may have data`);
-  const ofEtcd = resolve(`${settings.name}.etcd`); // etcd's default
-  if (existsSync(join(ofEtcd, "member")))
-    warnings.push(`${start}, but ${ofEtcd} has data of etcd. To use it, stop the member, and restore it with quorate snapshot restore`);
   if (warnings.length > 0) return warnings.map((message) => ({ level: "warn", message }));
 
   const isDeployed = byDefault !== undefined || settings["backup-to"] !== undefined;
