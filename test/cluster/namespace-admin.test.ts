@@ -1,14 +1,17 @@
 /** Limits and deletions of namespaces in a cluster of three real processes. */
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
+import { DEFAULT_LIMITS } from "../../core/raft/limits.ts";
 import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
 const POLL = { timeout: WAIT_TIMEOUT_MS };
 /** A release that has namespaces, but cannot administer them. */
 const EARLIER = "7599b8fe";
+const WRITES_PER_ROUND = 50;
 
 let started: Cluster | undefined;
 afterEach(() => started?.stop());
@@ -19,6 +22,22 @@ async function ask(url: string, method: string, path: string, body?: object) {
 }
 const statusAt = async (url: string, name: string): Promise<unknown> =>
   JSON.parse((await ask(url, "GET", `/admin/namespaces/${name}`)).text);
+
+/**
+ * Makes a leader drop the entries that a stopped member needs. A fixed number of writes is not enough: the leader keeps them for up to two
+ * election timeouts after it last heard from the member, and drops entries only when it takes a snapshot.
+ */
+async function writeUntilLogIsTrimmed(url: string): Promise<void> {
+  const writeRound = () => Promise.all(Array.from({ length: WRITES_PER_ROUND }, () => ask(url, "PUT", "/v1/kv/filler", {})));
+  const logBytes = async () => Number(/^quorate_raft_log_bytes (\S+)/m.exec((await ask(url, "GET", "/metrics")).text)?.[1]);
+  for (let written = 0; written < DEFAULT_LIMITS.catchUpEntries; written += WRITES_PER_ROUND) await writeRound();
+  const hasShrunk = async (): Promise<boolean> => {
+    const before = await logBytes();
+    await writeRound();
+    return (await logBytes()) < before;
+  };
+  await untilTrue(hasShrunk, { what: () => "the leader has trimmed its log" });
+}
 
 test("a member that catches up by a snapshot learns of limits and deletions, and all keep them over a restart", async () => {
   const cluster = (started = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--snapshot-count", "100"] }));
@@ -32,9 +51,7 @@ test("a member that catches up by a snapshot learns of limits and deletions, and
   await admin("PUT", "kept", { maxLeases: 1, quotaBytes: 900_000 });
   for (const name of ["gone", "reused"]) expect((await admin("DELETE", name)).status).toBe(200);
   expect((await ask(follower!.url, "PUT", "/ns/reused/v1/kv/new", {})).text).toContain('"revision":5');
-  // More entries than the leader keeps in its log.
-  for (let round = 0; round < 104; round++)
-    await Promise.all(Array.from({ length: 50 }, () => ask(leader.url, "PUT", "/v1/kv/filler", {})));
+  await writeUntilLogIsTrimmed(leader.url);
   await cluster.restart(away!.name);
 
   const check = async (url: string): Promise<void> => {
