@@ -11,7 +11,7 @@ export type Sample = readonly [labels: Labels, value: number];
 export const namespaceLabel = (namespace: string | undefined): string => namespace ?? "default";
 
 /**
- * Limits the series. The stores take turns, so that one with many problems does not hide those of others.
+ * Limits the series. They are chosen round robin, so that a store with many problems does not hide those of others.
  * @param stores the series of each store, the most important first
  */
 export function limitSeries(stores: readonly (readonly Sample[])[]): Sample[] {

@@ -17,6 +17,8 @@ import { callListener } from "../../core/recipes/callbacks.ts";
 
 /** A new connection counts as caught up after this time, in which missed changes or an error arrive. */
 const SETTLE_MS = 250;
+/** A timer that is later than this was held up by the process, which could not read its connection either. */
+const FROZEN_MS = 250;
 
 export interface Watched {
   readonly endpoints: Endpoints;
@@ -157,18 +159,22 @@ class ReconnectingWatch {
     if (revision < known) throw errCompacted({ compactRevision: revision });
   }
 
-  /** Closes the connection if the work takes too long. */
-  async #inTime<T>(work: Promise<T>, connection: WatchConnection, { silenceMs }: WatchCall, scope: Scope): Promise<T> {
+  /** Closes the connection if the work takes too long. If that may not be the store's fault, the next connection decides. */
+  async #inTime<T>(work: Promise<T>, connection: WatchConnection, call: WatchCall, scope: Scope): Promise<T> {
     const timer = new AbortController();
     const { status, endpoints } = this.#watched;
-    // The silence of one member says nothing about the others.
-    const dueMs = endpoints.count === 1 ? this.#host.monotonicMs() : Infinity;
+    const beganMs = this.#host.monotonicMs();
+    const timeoutMs = this.#policy.timeoutMs(connection, call.silenceMs);
     const expire = (): void => {
-      status.failed(errNoResponse({ url: connection.endpoint.url }), dueMs);
+      const mayBeIdle = connection.hasReceived && call.lacksHeartbeats === true;
+      const wasFrozen = this.#host.monotonicMs() - beganMs > timeoutMs + FROZEN_MS;
+      // The silence of one member says nothing about the others.
+      const dueMs = endpoints.count === 1 ? beganMs : Infinity;
+      if (!mayBeIdle && !wasFrozen) status.failed(errNoResponse({ url: connection.endpoint.url }), dueMs);
       connection.hasTimedOut = true;
       scope.close();
     };
-    this.#host.sleep(this.#policy.timeoutMs(connection, silenceMs), timer.signal).then(expire, () => {}); // rejects if the work was in time
+    this.#host.sleep(timeoutMs, timer.signal).then(expire, () => {}); // rejects if the work was in time
     try {
       return await work;
     } finally {

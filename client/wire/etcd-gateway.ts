@@ -136,6 +136,7 @@ export function gatewayWire(): Wire {
         },
       }),
       silenceMs: SILENCE_MS,
+      lacksHeartbeats: true,
       read: readWatch,
     }),
     authorization: (token) => token,

@@ -49,6 +49,8 @@ export type StreamStep =
 export interface StreamCall extends HttpRequest {
   /** After this much silence, the connection is considered lost. */
   silenceMs: number;
+  /** @internal Whether an idle stream is silent too, so that silence is no sign of an outage. */
+  lacksHeartbeats?: boolean;
   /** Reads one line of the body. @returns undefined if it only shows that the connection works @throws QuorateError if the watch has failed */
   read: (line: string) => StreamStep | undefined;
 }
