@@ -10,8 +10,6 @@ import { BROKEN_RULES, type BrokenRule } from "./broken-rules.ts";
 import { STORE_MODULES, type StoreBuild, useWholeStore } from "./whole-store.ts";
 
 const SEEDS = 12;
-/** What the store imports. */
-const SOURCES = ["bytes", "store", "errors.ts", "first-index.ts", "flow", "invariant.ts", "tokens"];
 
 /** Loads the store from a copy of its sources. */
 async function load(directory: string): Promise<StoreBuild> {
@@ -21,7 +19,7 @@ async function load(directory: string): Promise<StoreBuild> {
 
 async function withBug(rule: BrokenRule, work: (build: StoreBuild) => Promise<void>): Promise<void> {
   const directory = tempDir("broken-rule");
-  for (const path of SOURCES) cpSync(join(PROJECT_ROOT, "core", path), join(directory, "core", path), { recursive: true });
+  cpSync(join(PROJECT_ROOT, "core"), join(directory, "core"), { recursive: true });
   writeEdited([rule], directory);
   const build = await load(join(directory, "core"));
   await work(rule.quick === true ? { ...build, enableVerify: () => {} } : build);
