@@ -11,8 +11,9 @@ import { isTransient } from "../../core/recipes/retry.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import type { Cancel } from "../../core/recipes/session/undo.ts";
 import type { Call, OperationStore } from "../wire/wire.ts";
-import { callOf, parseResponse } from "../wire/calls.ts";
+import { callOf } from "../wire/calls.ts";
 import { type RequestIdentity, alwaysRetried } from "../wire/request-id.ts";
+import { operationStore } from "./operation.ts";
 
 /** After this time, the store may have dropped the record of the original, so its absence proves nothing. */
 const RECORD_MS = 60_000;
@@ -32,16 +33,13 @@ export function cancellableRequest(context: RecipeContext, store: OperationStore
   const { host } = context;
   const id = alwaysRetried(host);
   const sentMs = host.monotonicMs();
-  let release: Call<boolean> | undefined;
+  // Read before the request is sent: a store that begins to record IDs later accepts both it and its cancellation.
+  const isRecorded = operationStore(context)?.recordsRequests?.() === true;
+  let release: Call<void> | undefined;
   const cancel = async (): Promise<boolean> => {
-    release ??= callOf("DELETE", `${at}/${randomLease(context)}?keep=true`, undefined, undefined, {
-      ...id,
-      ...CLEAN_UP,
-      decode: (body, headers) => parseResponse<undefined>(body) ?? headers.get("idempotent-replayed") !== null,
-    });
+    release ??= callOf("DELETE", `${at}/${randomLease(context)}?keep=true`, undefined, undefined, { ...id, ...CLEAN_UP });
     try {
-      // Only a replay shows that the ID is recorded. A store ignores it before state-machine version 6.
-      const isRecorded = (await store.call(release)) || (await store.call(release));
+      await store.call(release);
       return !isRecorded || host.monotonicMs() - sentMs > RECORD_MS;
     } catch (error) {
       if (isTransient(error)) throw error;

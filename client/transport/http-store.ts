@@ -65,6 +65,7 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
     mayBeBalanced: (): boolean => endpoints.count === 1 && !known.isHosted && known.hasFailover !== false,
+    recordsRequests: (): boolean => known.isHosted || known.hasFailover === true || known.recognizesRepeats === true,
     // A Worker drops the calls of a request that has ended, so they would be counted forever.
     load: isWorker() ? { acquisitions: 0 } : known,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,

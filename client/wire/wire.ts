@@ -112,6 +112,8 @@ export interface OperationStore {
   seen: number;
   /** @internal Whether one address may stand for several members, so that the client cannot check the member at which a request waits. */
   mayBeBalanced?(): boolean;
+  /** @internal Whether the store has said that it records request IDs. A new one does not in its first moments. */
+  recordsRequests?(): boolean;
   /** @internal The number of acquisitions that this process has in progress. */
   readonly load?: { acquisitions: number };
   /** @internal Announces a call. @returns whether the process is so busy that the call is batched, unless it waits */

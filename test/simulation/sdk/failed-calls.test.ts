@@ -3,6 +3,8 @@ import { describe, expect, test } from "vitest";
 import { type AcquireOptions, type FullClient, Session, acquireLock, queueForElection } from "../../../client/all.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
+import { unlessAborted } from "../../../core/recipes/scope.ts";
+import { LATEST_STATE_VERSION, REQUEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../../helpers/v1-cluster.ts";
 import { BUSY_MS_MAX } from "../busy.ts";
 import { ARRIVES_AFTER_OUTAGE, ENDINGS, FailingClient, SETTLE_MS } from "./failed-calls.ts";
@@ -142,6 +144,35 @@ test("a request that never took effect does not release what another process has
     await cluster.time.sleep(SETTLE_MS);
     expect(listEntries(cluster, "a/")).toEqual([key]);
   }),
+);
+
+// Every new store passes this point in its first moments, and an upgraded one at the end of its hold time.
+test("no entry remains of a call that began before the store recorded request IDs", { timeout }, () =>
+  V1Cluster.run(
+    async (cluster) => {
+      const { lab, time } = cluster;
+      const caller = new AbortController();
+      const waiting = CASES.filter(({ isTaken, recipe }) => isTaken || recipe === "incomplete rendezvous");
+      const starts = waiting.map(async ({ recipe, call, session, isTaken }, number) => {
+        const [q, name] = [cluster.client((deliver, signal) => unlessAborted(deliver(0, signal), signal)), `call${number}-`];
+        if (isTaken) await call(cluster.client(), name, { ttl });
+        const before = listEntries(cluster, name);
+        const lease = session === "shared" ? { session: await Session.open(q, { ttl }) } : { ttl };
+        const ended = call(q, name, { ...lease, signal: caller.signal }).catch(() => {});
+        return { label: `${recipe}, ${session} session`, name, before, ended };
+      });
+      const calls = await Promise.all(starts);
+      await time.sleep(1_000);
+      for (const { label, name, before } of calls) expect(listEntries(cluster, name), label).not.toEqual(before);
+
+      await lab.replica(lab.leader!).propose({ kind: "rules", rules: LATEST_STATE_VERSION });
+      caller.abort();
+      await Promise.all(calls.map(({ ended }) => ended));
+      await time.sleep(SETTLE_MS);
+      for (const { label, name, before } of calls) expect.soft(listEntries(cluster, name), label).toEqual(before);
+    },
+    { isOpen: true, rules: REQUEST_STATE_VERSION - 1 },
+  ),
 );
 
 test("a value that cannot be decoded does not release the hold of an earlier call with the same ID", { timeout }, () =>
