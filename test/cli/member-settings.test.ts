@@ -8,6 +8,7 @@ import { type CommandResult, runCommand } from "../helpers/run-command.ts";
 import { writeBackup } from "../helpers/sample-backup.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
 const PEER_URL = "http://127.0.0.1:1";
@@ -72,9 +73,10 @@ test("a founder that was restored without its settings refuses every start", asy
   for (let attempt = 0; attempt < 3; attempt++) await expect(startServer(founder)).rejects.toThrow("whose only member is default");
   expect(stdout).toContain("Members: only default.");
 
-  // A member that has served clients is not stopped by a setting that only concerns its first start.
+  // A member that has run is not stopped by a setting that only concerns its first start.
   const server = await startQuorate({ dataDir: data });
-  await fetch(`${server.url}/v1/kv/a`, { method: "PUT", body: "1" });
+  // It records its start only after it is ready. This header needs a newer state-machine version, which comes after that record.
+  await untilTrue(async () => (await fetch(`${server.url}/v1/kv/a`)).headers.has("quorate-repeats"), { what: () => "the header" });
   await server.kill("SIGTERM");
   await (await startServer(founder)).close();
 });
