@@ -65,6 +65,8 @@ class ReconnectingWatch {
   /** When the current connection was requested. */
   #openedMs = 0;
   #isFollowing: boolean | undefined;
+  /** Whether a silence is still unexplained. etcd confirms a watch even without a leader, so only a read shows that it was idle. */
+  #needsRead = false;
 
   constructor(host: Host, request: WatchRequest, watched: Watched) {
     this.#host = host;
@@ -110,7 +112,9 @@ class ReconnectingWatch {
 
   /** Yields the changes that one connection delivers. @param signal of the whole watch */
   async *#receive(connection: WatchConnection, scope: Scope, signal: AbortSignal): AsyncGenerator<WatchBatch, "upgrade" | "end", void> {
-    const { forms, callFor, open } = this.#watched;
+    const { forms, callFor, open, readRevision } = this.#watched;
+    if (this.#needsRead) await readRevision(scope.signal);
+    this.#needsRead = false;
     const { endpoint, form } = connection;
     const [preferred] = forms();
     const call = callFor(this.#nextRevision, form);
@@ -159,7 +163,7 @@ class ReconnectingWatch {
     if (revision < known) throw errCompacted({ compactRevision: revision });
   }
 
-  /** Closes the connection if the work takes too long. If that may not be the store's fault, the next connection decides. */
+  /** Closes the connection if the work takes too long. If that may not be the store's fault, the next requests decide. */
   async #inTime<T>(work: Promise<T>, connection: WatchConnection, call: WatchCall, scope: Scope): Promise<T> {
     const timer = new AbortController();
     const { status, endpoints } = this.#watched;
@@ -167,6 +171,7 @@ class ReconnectingWatch {
     const timeoutMs = this.#policy.timeoutMs(connection, call.silenceMs);
     const expire = (): void => {
       const mayBeIdle = connection.hasReceived && call.lacksHeartbeats === true;
+      this.#needsRead = connection.mayBeIdle = mayBeIdle;
       const wasFrozen = this.#host.monotonicMs() - beganMs > timeoutMs + FROZEN_MS;
       // The silence of one member says nothing about the others.
       const dueMs = endpoints.count === 1 ? beganMs : Infinity;

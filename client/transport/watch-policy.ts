@@ -22,6 +22,8 @@ export interface WatchConnection {
   readonly form: WatchForm;
   hasReceived: boolean;
   hasTimedOut: boolean;
+  /** Whether it has timed out on a wire without heartbeats, where silence is normal. */
+  mayBeIdle: boolean;
   /** Whether the store has reported a transient error. */
   isUnavailable: boolean;
   isOverloaded: boolean;
@@ -50,7 +52,7 @@ export class WatchPolicy {
   choose(forms: readonly WatchForm[]): WatchConnection {
     const endpoint = this.#endpoints.choose(this.#tried);
     const form = forms[this.#skipped % forms.length]!;
-    return { endpoint, form, hasReceived: false, hasTimedOut: false, isUnavailable: false, isOverloaded: false };
+    return { endpoint, form, hasReceived: false, hasTimedOut: false, mayBeIdle: false, isUnavailable: false, isOverloaded: false };
   }
 
   /** How long to wait for the next data. @param silenceMs what the wire allows */
@@ -81,14 +83,14 @@ export class WatchPolicy {
 
   /** @returns the delay before the next connection, in milliseconds */
   onEnded(connection: WatchConnection): number {
-    const { endpoint, form, hasReceived, hasTimedOut, isOverloaded } = connection;
+    const { endpoint, form, hasReceived, hasTimedOut, mayBeIdle, isOverloaded } = connection;
     const { count } = this.#endpoints;
     if (hasFailed(connection)) {
       this.#endpoints.failed(endpoint);
       this.#tried.add(endpoint);
       if (this.#tried.size === count) this.#tried.clear();
     }
-    const mayBeSlowLink = hasTimedOut && (hasReceived || form === "poll");
+    const mayBeSlowLink = hasTimedOut && !mayBeIdle && (hasReceived || form === "poll");
     if (mayBeSlowLink) this.#timeoutFactor = Math.min(2 * this.#timeoutFactor, TIMEOUT_FACTOR_MAX);
     // A WebSocket does not report why it failed to open.
     const mayBeBlocked = !isOverloaded && (hasTimedOut || form === "socket");

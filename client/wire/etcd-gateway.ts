@@ -60,7 +60,7 @@ const KNOWN = [
   errors.errUserEmpty,
 ];
 
-/** On an idle watch, etcd sends nothing for ten minutes. The watch is reopened earlier, at the cost of one request. */
+/** On an idle watch, etcd sends nothing for ten minutes. The watch is reopened earlier, at the cost of two requests. */
 const SILENCE_MS = 60_000;
 
 /** A message that begins with this text means a timeout, whatever reason follows. */

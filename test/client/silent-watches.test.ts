@@ -61,18 +61,39 @@ test("a process that was frozen connects again, and logs nothing", async () => {
   expect(lines).toEqual([]);
 });
 
-test("an idle watch at etcd logs nothing, until etcd fails to confirm the next connection", async () => {
-  let connections = 0;
-  let isHung = false;
-  const fetch = async (_: string, init: RequestInit): Promise<Response> => {
-    connections++;
-    if (isHung) await store.time.sleep(3_600_000, init.signal ?? undefined);
-    return idleEtcdStream(init);
+/** An etcd whose watches are idle. Without a leader it still confirms them, but refuses reads. */
+class IdleEtcd {
+  state: "healthy" | "hung" | "leaderless" = "healthy";
+  watches = 0;
+
+  readonly fetch = async (url: string, init: RequestInit): Promise<Response> => {
+    if (this.state === "hung") await store.time.sleep(3_600_000, init.signal ?? undefined);
+    if (url.endsWith("/v3/watch")) {
+      this.watches++;
+      return idleEtcdStream(init);
+    }
+    if (this.state === "leaderless") return Response.json({ code: 14, message: "etcdserver: no leader" }, { status: 503 });
+    return Response.json({ header: { revision: "1" } });
   };
-  await startWatch({ wire: etcdWire(), fetch });
-  await store.advance(65_000);
-  expect({ connections, lines }).toEqual({ connections: 2, lines: [] });
-  isHung = true;
-  await store.advance(135_000);
+}
+
+test("an idle watch at etcd connects again once a minute, and logs nothing", async () => {
+  const etcd = new IdleEtcd();
+  await startWatch({ wire: etcdWire(), fetch: etcd.fetch });
+  await store.advance(10.5 * 60_000);
+  expect({ watches: etcd.watches, lines }).toEqual({ watches: 11, lines: [] });
+});
+
+test.each(["hung", "leaderless"] as const)("a watch that has long been idle logs a %s etcd, and its recovery", async (state) => {
+  const etcd = new IdleEtcd();
+  await startWatch({ wire: etcdWire(), fetch: etcd.fetch });
+  await store.advance(20 * 60_000);
+  etcd.state = state;
+  await store.advance(75_000);
   expect(lines).toEqual([expect.stringContaining("is unavailable")]);
+  await store.advance(5 * 60_000);
+  expect(lines).toHaveLength(1);
+  etcd.state = "healthy";
+  await store.advance(15_000);
+  expect(lines.slice(1)).toEqual([expect.stringContaining("is available")]);
 });

@@ -58,7 +58,8 @@ function watchSyntax(): Command {
   command.option("--exec <LINE>", "shell command to run for each change");
   command.option("-i, --interactive", "read watch commands from standard input, one per line");
   command.withNotes(
-    "The command gets the change in the variables ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE.",
+    "The command gets the change in the variables ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE, ETCD_WATCH_KEY and ETCD_WATCH_VALUE. " +
+      "It takes about a minute to notice that a member is silent or has no leader.",
   );
   return command;
 }
