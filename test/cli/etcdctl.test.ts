@@ -99,7 +99,7 @@ describe.skipIf(etcdVersion() === undefined)("scripts for etcdctl work with the 
 
   beforeAll(async () => {
     const peer = `http://127.0.0.1:${await freePort()}`;
-    const flags = ["--initial-advertise-peer-urls", peer, "--initial-cluster", `default=${peer}`];
+    const flags = ["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", `default=${peer}`];
     const [etcd, quorate] = await Promise.all([startEtcd(), startQuorate({ flags })]);
     const side = (server: ServerProcess, ctl: string, variable: string): Side => ({
       server,

@@ -4,7 +4,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { SEED } from "../helpers/seed.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
+import { peerPortFlags, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { CrashRun, type Ending } from "./crash-run.ts";
@@ -36,7 +36,8 @@ test(`the checks detect a data directory that was replaced by an older copy (see
       rmSync(at.dataDir, { recursive: true });
       cpSync(earlier, at.dataDir, { recursive: true });
     }
-    return startQuorate({ ...(at && { port: at.port, dataDir: at.dataDir }) });
+    // A member with copied data listens for peers.
+    return startQuorate({ flags: await peerPortFlags(), ...(at && { port: at.port, dataDir: at.dataDir }) });
   };
   const { faults } = await new CrashRun({ seed: SEED, start, endings: ["kill"], cycles: 3 }).run();
   expect(faults.join("; ")).toContain("was acknowledged");
