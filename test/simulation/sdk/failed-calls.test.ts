@@ -158,7 +158,7 @@ test("no entry remains of a call that began before the store recorded request ID
         if (isTaken) await call(cluster.client(), name, { ttl });
         const before = listEntries(cluster, name);
         const lease = session === "shared" ? { session: await Session.open(q, { ttl }) } : { ttl };
-        const ended = call(q, name, { ...lease, signal: caller.signal }).catch(() => {});
+        const ended = call(q, name, { ...lease, signal: caller.signal }).catch((error: unknown) => error);
         return { label: `${recipe}, ${session} session`, name, before, ended };
       });
       const calls = await Promise.all(starts);
@@ -167,7 +167,7 @@ test("no entry remains of a call that began before the store recorded request ID
 
       await lab.replica(lab.leader!).propose({ kind: "rules", rules: LATEST_STATE_VERSION });
       caller.abort();
-      await Promise.all(calls.map(({ ended }) => ended));
+      for (const { label, ended } of calls) expect(await ended, label).toBe(caller.signal.reason);
       await time.sleep(SETTLE_MS);
       for (const { label, name, before } of calls) expect.soft(listEntries(cluster, name), label).toEqual(before);
     },
