@@ -12,9 +12,9 @@ import { tempDir } from "./temp-dir.ts";
 export const FIRST_RELEASE = "c2d043e";
 
 /** The release that users upgrade from. */
-export const NEWEST_RELEASE = "05ebb5c5";
+export const NEWEST_RELEASE = "ac7dc8f2";
 /** Its number. This build must have a later one. */
-export const NEWEST_RELEASE_VERSION = "0.8.0";
+export const NEWEST_RELEASE_VERSION = "0.9.0";
 
 /** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
 export const RELEASES: readonly string[] = [
@@ -25,6 +25,7 @@ export const RELEASES: readonly string[] = [
   "16e4028e",
   "e37e182e",
   "4f778c2a",
+  "05ebb5c5",
   NEWEST_RELEASE,
 ];
 

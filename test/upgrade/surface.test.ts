@@ -26,7 +26,7 @@ const OPTIONS = {
 };
 const TSC = join(PROJECT_ROOT, "node_modules", ".bin", "tsc");
 
-const OLDER = onlyInMatrix(FIRST_RELEASE, "16e4028e", "e37e182e", "4f778c2a");
+const OLDER = onlyInMatrix(FIRST_RELEASE, "16e4028e", "e37e182e", "4f778c2a", "05ebb5c5");
 const RELEASES = [...OLDER, NEWEST_RELEASE];
 
 describe.skipIf(!RELEASES.every(hasRelease))(`an earlier release (${NEEDS_HISTORY})`, () => {
