@@ -89,6 +89,70 @@ test.each([
   expect(store.time.now - startMs).toBeCloseTo(ms, -3);
 });
 
+describe("the attempts of one read", () => {
+  const status =
+    (code: number, server = "app"): Answer =>
+    () =>
+      new Response(null, { status: code, headers: { server } });
+  const reset = failWith("ECONNRESET", "read");
+  const refused = failWith("ECONNREFUSED", "connect");
+  const lateReset: Answer = (init) => store.time.sleep(60_000).then(() => reset(init));
+  const IDS = ["a", "b", "c", "d", "e", "f"];
+  beforeEach(() => announce(Object.fromEntries(IDS.map((id) => [id, {}]))));
+
+  /** Gives these answers in turn, whichever instances are chosen, and then status 200. */
+  async function read(inTurn: readonly Answer[], options: ServiceFetchOptions): Promise<{ attempts: number; isOk: boolean }> {
+    const next: Answer = (init) => inTurn[sent.length - 1]?.(init) ?? new Response();
+    answers = Object.fromEntries(IDS.map((id) => [id, next]));
+    const response = await call("GET", options).catch(() => undefined);
+    return { attempts: sent.length, isOk: response?.ok === true };
+  }
+
+  test.each<[string, Answer[], ServiceFetchOptions]>([
+    ["two broken connections", [reset, reset], {}],
+    ["two broken connections, even if more are allowed", [reset, reset], { maxAttempts: 5 }],
+    ["two broken connections that proxies report", [status(502), status(520)], {}],
+    ["two broken connections that Envoy reports", [status(503, "envoy"), status(503, "envoy")], {}],
+    ["a copy, if both connections break later", [lateReset, lateReset], {}],
+    ["a copy after attemptTimeout, if both connections break later", [lateReset, lateReset], { attemptTimeout: "1s" }],
+    ["a copy whose connection breaks first", [lateReset, reset], { attemptTimeout: "1s" }],
+    ["a retry whose connection breaks later", [reset, lateReset], { attemptTimeout: "1s" }],
+    ["three gateway errors", [status(503), status(504), status(503)], {}],
+    ["one broken connection with maxAttempts 1", [reset], { maxAttempts: 1 }],
+    ["one slow attempt with maxAttempts 1", [lateReset], { maxAttempts: 1, attemptTimeout: "1s" }],
+    ["two gateway errors with maxAttempts 2", [status(503), status(503)], { maxAttempts: 2 }],
+  ])("end with %s", async (_, inTurn, options) => {
+    expect(await read(inTurn, options)).toEqual({ attempts: inTurn.length, isOk: false });
+  });
+
+  test.each<[string, Answer[], ServiceFetchOptions]>([
+    ["a refused and a broken connection", [refused, reset], {}],
+    ["a broken connection and a 503", [reset, status(503)], {}],
+    ["two servers that Cloudflare cannot reach", [status(522), status(522)], {}],
+    ["a slow attempt and a refused copy", [lateReset, refused], { attemptTimeout: "1s" }],
+    ["two refused connections with maxAttempts 1", [refused, refused], { maxAttempts: 1 }],
+    ["four gateway errors with maxAttempts 5", [status(503), status(503), status(503), status(503)], { maxAttempts: 5 }],
+  ])("continue after %s", async (_, inTurn, options) => {
+    expect(await read(inTurn, options)).toEqual({ attempts: inTurn.length + 1, isOk: true });
+  });
+
+  test.each<[string, Answer[], ServiceFetchOptions, number]>([
+    ["continue after gateway errors", [status(503), status(503), status(503)], {}, 4],
+    ["do not continue after two broken connections", [reset, reset], {}, 2],
+    ["do not exceed maxAttempts", [status(503)], { maxAttempts: 1 }, 1],
+  ])("%s if the list has changed", async (_, inTurn, options, attempts) => {
+    await call();
+    await announce({ added: {} });
+    sent = [];
+    expect((await read(inTurn, options)).attempts).toBe(attempts);
+  });
+
+  test.each([0, -1, 1.5, NaN, Infinity, "2", null])("cannot be limited to %o", (maxAttempts) => {
+    const create = (): unknown => client.q.services.fetch("api", { maxAttempts: maxAttempts as number });
+    expect(create).toThrow("maxAttempts must be a whole number of at least 1; it is ");
+  });
+});
+
 test("uses the last list for a bounded time without the store, and leaves nothing running", async () => {
   await announce({ one: {} });
   await call();

@@ -16,7 +16,7 @@ import { sharedCache } from "./shared-service-caches.ts";
 
 /** Options of `serviceFetch`. Durations require a unit. */
 export interface ServiceFetchOptions {
-  /** Zone of the caller. Other zones are used only if this one has no healthy instance. */
+  /** Zone of the caller. Other zones are used only if this one has no healthy instance, and for the last attempt of a request. */
   zone?: string | undefined;
   /** Only instances that have this tag. */
   tag?: string | undefined;
@@ -33,6 +33,11 @@ export interface ServiceFetchOptions {
    */
   attemptTimeout?: string | undefined;
   /**
+   * How many instances may receive one GET, HEAD or OPTIONS request. 1 turns retries and copies off, but a request that got no connection
+   * still tries other instances. A request always ends with its second broken connection. Default: 3, and 3 more if the list has changed.
+   */
+  maxAttempts?: number | undefined;
+  /**
    * Forwards incoming requests as a reverse proxy: sets `X-Forwarded-Host` and `X-Forwarded-Proto`, returns redirects without the
    * instance's address, streams bodies above 1 MiB, and answers 502 or 503 if no instance responds. Default false.
    */
@@ -40,6 +45,8 @@ export interface ServiceFetchOptions {
   /** Sends the requests to the instances. Default: the global `fetch`; in a gateway on Node, `node:http`. */
   fetch?: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
 }
+
+const OPTION_NAMES = ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "maxAttempts", "gateway", "fetch"] as const;
 
 /**
  * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL. A failed GET,
@@ -62,8 +69,8 @@ export function serviceFetch(
   name: string,
   options: ServiceFetchOptions = {},
 ): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
-  warnUnknown(context.host, "services.fetch", options, ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout", "gateway", "fetch"]);
-  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout, fetch: custom } = options;
+  warnUnknown(context.host, "services.fetch", options, OPTION_NAMES);
+  const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout, maxAttempts, fetch: custom } = options;
   const gateway = options.gateway === true ? {} : options.gateway || undefined;
   warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress", "compressed"]);
   const sending: SendOptions = { custom, gateway };
@@ -78,6 +85,7 @@ export function serviceFetch(
   };
   const timeoutMs = attemptTimeout === undefined ? undefined : parseOption("attemptTimeout", attemptTimeout);
   if (timeoutMs !== undefined && timeoutMs < 1) throw errBadField("attemptTimeout", "attemptTimeout must be at least 1ms");
+  if (maxAttempts !== undefined) checkMaxAttempts(maxAttempts);
 
   const deliver = async (request: PreparedRequest): Promise<Response> => {
     const { host } = context;
@@ -90,7 +98,7 @@ export function serviceFetch(
     const send: DeliveryOptions["send"] = (target, ended) => senderOf(host, request, sending, current)(target, ended);
     const onResult: DeliveryOptions["onResult"] = (target, result) =>
       cache.record(target, { result, path: request.url.pathname, atMs: host.monotonicMs() });
-    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, send, upload, onResult });
+    const delivery = new Delivery({ host, balancer, isRead: request.isSafe, signal, timeoutMs, maxAttempts, send, upload, onResult });
     let last: Outcome | undefined;
     const sendTo = async (targets: Targets): Promise<void> => {
       const outcome = await delivery.sendTo((current = targets));
@@ -99,7 +107,8 @@ export function serviceFetch(
     };
     const sendToListedOrLost = async (): Promise<void> => {
       await sendTo(listed);
-      if (isUnreached(last) && !signal?.aborted) await sendTo(usable(await cache.lost(context, freshness, signal)));
+      const mayTryLost = isUnreached(last) && !delivery.isExhausted && !signal?.aborted;
+      if (mayTryLost) await sendTo(usable(await cache.lost(context, freshness, signal)));
     };
 
     await sendToListedOrLost();
@@ -146,6 +155,12 @@ function isUnreached(outcome: Outcome | undefined): boolean {
 }
 
 const urlsOf = ({ all }: Targets): string => all.map(({ url }) => url).join();
+
+function checkMaxAttempts(count: number): void {
+  if (Number.isInteger(count) && count >= 1) return;
+  const given = typeof count === "string" ? JSON.stringify(count) : String(count);
+  throw errBadField("maxAttempts", `maxAttempts must be a whole number of at least 1; it is ${given}`);
+}
 
 function parseOption(field: string, text: string): number {
   const ms = parseDuration(String(text));

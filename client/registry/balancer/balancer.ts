@@ -20,6 +20,8 @@ export interface Choice {
   readonly isRead: boolean;
   /** Where the request has been sent already. */
   readonly tried: readonly Target[];
+  /** Whether the request may get no further attempt. It then prefers a zone that it has not tried, because a whole zone can fail. */
+  readonly mayBeLast: boolean;
   /** Whether to choose none rather than one that is full or ejected. */
   readonly needsHealthy?: boolean;
 }
@@ -99,14 +101,14 @@ export class Balancer {
     for (const zone of this.#zones.keys()) if (!zones.has(zone)) this.#zones.delete(zone);
   }
 
-  #rank(host: Host, target: Target, { isRead, tried }: Choice, nowMs: number): number {
+  #rank(host: Host, target: Target, { isRead, tried, mayBeLast }: Choice, nowMs: number): number {
     if (tried.some(({ url }) => url === target.url)) return Infinity;
     // A request that has failed already must not be the test of an ejected instance.
     const delayMs = tried.length > 0 ? Infinity : isRead ? 0 : WRITE_DELAY_MS;
     if (this.#healthsOf(target, isRead).some((health) => health.isEjected(host, nowMs, delayMs))) return RANK.ejected;
     if (this.#instances.get(target.url)?.concurrency.isFull(nowMs)) return RANK.full;
-    const hasFailedTwiceInZone = tried.filter(({ instance }) => instance.zone === target.instance.zone).length >= 2;
-    return hasFailedTwiceInZone ? RANK.inFailedZone : RANK.healthy;
+    const hasTriedZone = tried.some(({ instance }) => instance.zone === target.instance.zone);
+    return mayBeLast && hasTriedZone ? RANK.inFailedZone : RANK.healthy;
   }
 
   #healthsOf({ url, instance }: Target, isRead: boolean): Health[] {

@@ -1,6 +1,6 @@
 /**
  * The attempts of one request. A write has another only if it was never sent, and only its caller can cancel it. A read is retried after a
- * failure, and copied to another instance if its own has stopped answering.
+ * failure, and copied to another instance if its own has stopped answering. It can end the processes of two instances at most.
  */
 import type { Host } from "../../../core/recipes/client-port.ts";
 import { gatewayFailure, isOriginUnreachable } from "../../../core/recipes/push/response.ts";
@@ -12,7 +12,13 @@ import type { AttemptResult } from "./health.ts";
 import type { Target, Targets } from "./targets.ts";
 import { beginUpload } from "./upload-attempt.ts";
 
-const ATTEMPTS_MAX = 3;
+/** How many instances of one list a request tries, unless the caller allows more. */
+const ATTEMPTS_PER_LIST = 3;
+/**
+ * How many connections of one read may break. The read itself may be what ends the process, or blocks it. An open attempt counts too,
+ * because its connection can still break.
+ */
+const BROKEN_MAX = 2;
 /** How often a read that waits looks whether its instance has stopped answering. */
 const CHECK_MS = 1_000;
 /** How long an overtaken read stays open. Only its response can show that its instance is merely slow. */
@@ -26,6 +32,8 @@ export interface DeliveryOptions {
   readonly signal: AbortSignal | undefined;
   /** If the caller has set it: after how long a read is copied in any case, and the first response is used. */
   readonly timeoutMs: number | undefined;
+  /** If the caller has set it: how many instances may receive the request, of all lists together. */
+  readonly maxAttempts?: number | undefined;
   /** The body, if it is streamed. */
   readonly upload?: Upload | undefined;
   /** Sends the request once. */
@@ -57,7 +65,10 @@ export class Delivery {
   readonly #tried: Target[] = [];
   /** Oldest first. */
   #open: Attempt[] = [];
-  #attemptsLeft = 0;
+  #attemptsLeftInList = 0;
+  /** The attempts that have arrived, or still may. */
+  #sent = 0;
+  #broken = 0;
   /** Whether an instance has had the request, and has failed it. A request that was never sent has caused no load. */
   #isRetry = false;
 
@@ -66,14 +77,29 @@ export class Delivery {
     options.balancer.budget.earn(options.host.monotonicMs());
   }
 
+  /** Whether no further instance may get the request, not even one of another list. */
+  get isExhausted(): boolean {
+    return this.#attemptsLeftInCall <= 0;
+  }
+
+  get #attemptsLeftInCall(): number {
+    const { maxAttempts = Infinity } = this.#options;
+    return Math.min(maxAttempts - this.#sent, BROKEN_MAX - this.#broken - this.#open.length);
+  }
+
+  /** How many more attempts there can be, if all that are open or follow end with a broken connection. */
+  get #attemptsLeft(): number {
+    return Math.min(this.#attemptsLeftInList, this.#attemptsLeftInCall);
+  }
+
   /**
-   * Tries up to three instances that have not had the request yet.
-   * @returns the last outcome; undefined if there is no such instance @throws the signal's reason
+   * Tries instances that have not had the request yet.
+   * @returns the last outcome; undefined if there was no attempt @throws the signal's reason
    */
   async sendTo(targets: Targets): Promise<Outcome | undefined> {
-    const { host, balancer, signal, timeoutMs } = this.#options;
+    const { host, balancer, signal, timeoutMs, maxAttempts = 0 } = this.#options;
     signal?.throwIfAborted();
-    this.#attemptsLeft = Math.min(ATTEMPTS_MAX, targets.all.length);
+    this.#attemptsLeftInList = Math.min(Math.max(ATTEMPTS_PER_LIST, maxAttempts), targets.all.length);
     this.#start(targets, false);
     let failedRetries = 0;
     while (this.#open.length > 0) {
@@ -81,6 +107,8 @@ export class Delivery {
       const outcome = await attempt.outcome;
       const isCopy = attempt !== this.#open[0];
       this.#open = this.#open.filter((other) => other !== attempt);
+      if (neverSent(outcome.error)) this.#sent--;
+      if (hasBrokenConnection(outcome)) this.#broken++;
       // Another version may lack the route, so a copy's 404 says nothing about the original.
       const statusLimit = isCopy && timeoutMs === undefined ? 400 : 500;
       if ((outcome.response?.status ?? Infinity) < statusLimit || signal?.aborted) {
@@ -125,11 +153,13 @@ export class Delivery {
   #start(targets: Targets, needsHealthy: boolean): boolean {
     const { host, balancer, isRead, signal } = this.#options;
     if (this.#attemptsLeft === 0 || signal?.aborted) return false;
-    const target = balancer.choose(host, targets, { isRead, tried: this.#tried, needsHealthy });
+    const mayBeLast = this.#attemptsLeft === 1;
+    const target = balancer.choose(host, targets, { isRead, tried: this.#tried, mayBeLast, needsHealthy });
     if (target === undefined) return false;
     this.#tried.push(target);
-    this.#attemptsLeft--;
-    const mayCompete = isRead && (this.#attemptsLeft > 0 || this.#open.length > 0);
+    this.#attemptsLeftInList--;
+    this.#sent++;
+    const mayCompete = isRead && (!mayBeLast || this.#open.length > 0);
     const cancellation = mayCompete ? new AbortController() : undefined;
     const ended = cancellation && signal ? AbortSignal.any([signal, cancellation.signal]) : (cancellation?.signal ?? signal);
     this.#open.push({ target, sentMs: host.monotonicMs(), cancellation, outcome: this.#send(target, ended) });
@@ -165,6 +195,13 @@ export class Delivery {
     const waited = within(host, [], undefined, (over) => Promise.race([ended, host.sleep(OVERTAKEN_MS, over)]));
     host.background(waited.then(() => cancellation?.abort()));
   }
+}
+
+/** Whether the connection to the instance has broken after the request was sent, or a proxy in front of it reports that. */
+function hasBrokenConnection({ response, error }: Outcome): boolean {
+  if (response === undefined) return !neverSent(error);
+  const { status, headers } = response;
+  return gatewayFailure(status, headers.get("server")) === "interrupted" && !isOriginUnreachable(status);
 }
 
 function resultOf(error: unknown, waitedMs: number): AttemptResult {
