@@ -108,7 +108,7 @@ export class NamespaceMember {
   readonly #consensus: StoredSolo;
   readonly #jobs: AlarmJobs;
   readonly #tokenLog: TokenExpiryLog;
-  readonly #subrequests = new Subrequests();
+  readonly #subrequests: Subrequests;
   readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
   readonly #alarm: AlarmClock;
   /** Whether the directory lists the namespace. */
@@ -140,6 +140,8 @@ export class NamespaceMember {
     this.#storage = storage;
     this.#onError = onError;
     this.#onFailed = options.onFailed;
+    const hasChecks = settings.serviceCheckHosts.length > 0;
+    this.#subrequests = new Subrequests({ hasChecks });
     this.#alarm = new AlarmClock(storage, (error) => onError(error, { what: "setting the alarm" }));
     const tables = (this.#tables = new ClosableDatabase(storage));
     const state = (this.#state = openState(tables, options.history?.nextRevision));
@@ -215,7 +217,7 @@ export class NamespaceMember {
     const v1: V1Deps = { ...this.#v1Deps(options, authenticator), jobProblems: () => jobs.problems() };
     const jobs = createJobs(v1Services(v1), {
       toleranceMs: LATE_TIMER_TOLERANCE_MS,
-      hasChecks: settings.serviceCheckHosts.length > 0,
+      hasChecks,
       checkProgress: checkProgressIn(tables.sql),
     });
     this.#jobs = new AlarmJobs(jobs.all, this.#subrequests);

@@ -49,7 +49,7 @@ export function workerProber({ serviceCheckHosts }: Settings, subrequests: Subre
     allows: (url) => isHttp(url) && guard.refusal(url) === undefined,
     // The wait for a connection is not the service's fault, so the timeout starts after it.
     probe: (url, timeoutMs) =>
-      subrequests.run(`check ${url.origin}`, async () => {
+      subrequests.check(url.origin, async () => {
         const result = await exchange(timeoutMs, undefined, async (signal) => {
           const { status, body } = await fetch(url, { headers, redirect: "manual", signal });
           body?.cancel().catch(() => {}); // the status is all that matters

@@ -11,18 +11,34 @@ const CONNECTIONS_PER_DESTINATION = 4;
 /** The free plan allows 50. The rest is for backups and the keys of issuers. */
 const PER_ALARM = 40;
 
-interface Waiter {
+/** In the order in which their waiters are served. */
+const KINDS = ["push", "check"] as const;
+type Kind = (typeof KINDS)[number];
+
+/** Each kind leaves connections to the other. Pushes leave more, because they are served first and may wait for minutes. */
+const CONNECTIONS_OF: Readonly<Record<Kind, number>> = { push: 4, check: 5 };
+
+interface Connection {
+  readonly kind: Kind;
   readonly destination: string;
+}
+
+interface Waiter extends Connection {
   readonly max: number;
   readonly start: (permits: Permit[]) => void;
 }
 
 export class Subrequests {
   readonly chain = new ChainDepth();
-  /** The destination of each open connection. */
-  readonly #open: string[] = [];
+  readonly #connectionsOf: typeof CONNECTIONS_OF;
+  readonly #open = new Set<Connection>();
   readonly #waiting = new Set<Waiter>();
   #left = PER_ALARM;
+
+  /** @param hasChecks false lets pushes use all connections */
+  constructor({ hasChecks }: { readonly hasChecks: boolean }) {
+    this.#connectionsOf = hasChecks ? CONNECTIONS_OF : { ...CONNECTIONS_OF, push: CONNECTIONS_MAX };
+  }
 
   /** Whether requests wait for the next alarm. */
   get isExhausted(): boolean {
@@ -36,9 +52,9 @@ export class Subrequests {
     this.#admit();
   }
 
-  /** Calls `send` when the limits allow it. */
-  async run<T>(destination: string, send: () => Promise<T>): Promise<T> {
-    const [permit] = await this.reserve(destination, 1);
+  /** Calls `send`, which makes a health check, when the limits allow it. */
+  async check<T>(destination: string, send: () => Promise<T>): Promise<T> {
+    const [permit] = await this.#reserve({ kind: "check", destination }, 1);
     try {
       return await this.chain.track(send);
     } finally {
@@ -48,39 +64,46 @@ export class Subrequests {
 
   /** See `Outbound.reserve`. Waiters are served in their order. */
   reserve(destination: string, max: number): Permit[] | Promise<Permit[]> {
-    const permits = this.#take(destination, max);
-    return permits.length > 0 ? permits : new Promise((start) => this.#waiting.add({ destination, max, start }));
+    return this.#reserve({ kind: "push", destination }, max);
   }
 
-  #take(destination: string, max: number): Permit[] {
+  #reserve(wanted: Connection, max: number): Permit[] | Promise<Permit[]> {
+    const permits = this.#take(wanted, max);
+    return permits.length > 0 ? permits : new Promise((start) => this.#waiting.add({ ...wanted, max, start }));
+  }
+
+  #take({ kind, destination }: Connection, max: number): Permit[] {
     if (this.chain.isAtLimit) return [];
-    const open = this.#open.filter((one) => one === destination).length;
-    const length = Math.min(max, this.#left, CONNECTIONS_MAX - this.#open.length, CONNECTIONS_PER_DESTINATION - open);
-    return Array.from({ length }, () => {
-      this.#open.push(destination);
+    const ofKind = [...this.#open].filter((one) => one.kind === kind);
+    const toDestination = ofKind.filter((one) => one.destination === destination);
+    const free = Math.min(
+      CONNECTIONS_MAX - this.#open.size,
+      this.#connectionsOf[kind] - ofKind.length,
+      CONNECTIONS_PER_DESTINATION - toDestination.length,
+    );
+    return Array.from({ length: Math.min(max, this.#left, free) }, () => {
+      const connection = { kind, destination };
+      this.#open.add(connection);
       this.#left--;
-      let isHeld = true;
-      const release = (wasUsed: boolean): void => {
-        if (isHeld) this.#release(destination, wasUsed);
-        isHeld = false;
-      };
-      return { release };
+      return { release: (wasUsed) => this.#release(connection, wasUsed) };
     });
   }
 
-  #release(destination: string, wasUsed: boolean): void {
-    this.#open.splice(this.#open.indexOf(destination), 1);
+  #release(connection: Connection, wasUsed: boolean): void {
+    if (!this.#open.delete(connection)) return;
     if (!wasUsed) this.#left = Math.min(PER_ALARM, this.#left + 1);
     this.#admit();
   }
 
   #admit(): void {
-    for (const waiter of this.#waiting) {
-      if (this.#left === 0 || this.#open.length === CONNECTIONS_MAX) return;
-      const permits = this.#take(waiter.destination, waiter.max);
-      if (permits.length === 0) continue;
-      this.#waiting.delete(waiter);
-      waiter.start(permits);
+    for (const kind of KINDS) {
+      for (const waiter of this.#waiting) {
+        if (this.#left === 0 || this.#open.size === CONNECTIONS_MAX) return;
+        const permits = waiter.kind === kind ? this.#take(waiter, waiter.max) : [];
+        if (permits.length === 0) continue;
+        this.#waiting.delete(waiter);
+        waiter.start(permits);
+      }
     }
   }
 }
