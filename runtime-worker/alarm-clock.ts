@@ -21,6 +21,8 @@ export class AlarmClock {
   readonly #onError: (error: unknown) => void;
   /** Time of the alarm. null: none is set. */
   #at: number | null = null;
+  /** Whether the platform has refused to store `#at`. */
+  #isRefused = false;
   #isRemoved = false;
   #isHandlerRunning = false;
 
@@ -39,6 +41,10 @@ export class AlarmClock {
     return this.#at;
   }
 
+  get isHandlerRunning(): boolean {
+    return this.#isHandlerRunning;
+  }
+
   /**
    * Moves the alarm to `atMs` if that is earlier. Outside the handler, it commits with the other writes of this event-loop iteration.
    * @param atMs null or undefined: nothing is due
@@ -49,15 +55,20 @@ export class AlarmClock {
     this.#store();
   }
 
-  /** Sets the alarm again if it seems lost. As the earliest one, it would keep all later alarms from being set. */
+  /** Sets the alarm again if it was refused or seems lost. As the earliest one, it would keep all later alarms from being set. */
   renewIfOverdue(nowMs: number): void {
-    if (this.#at === null || this.#at + OVERDUE_MS > nowMs) return;
-    this.#at = nowMs;
-    this.#store();
+    const isOverdue = this.#at !== null && this.#at + OVERDUE_MS <= nowMs;
+    if (isOverdue) this.#at = nowMs;
+    if (isOverdue || this.#isRefused) this.#store();
   }
 
   #store(): void {
-    if (this.#at !== null && !this.#isHandlerRunning && !this.#isRemoved) this.#storage.setAlarm(this.#at).catch(this.#onError);
+    if (this.#at === null || this.#isHandlerRunning || this.#isRemoved) return;
+    this.#isRefused = false;
+    this.#storage.setAlarm(this.#at).catch((error: unknown) => {
+      this.#isRefused = true;
+      this.#onError(error);
+    });
   }
 
   /** Call this when the alarm is deleted together with the storage. Work that is still ending then sets no new one. */

@@ -26,6 +26,7 @@ import { RequestRate } from "../core/api/http/request-rate.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
+import { errNotStored, isQuorateError } from "../core/errors.ts";
 import { ALWAYS } from "../core/replica/consensus-port.ts";
 import type { Identity } from "../core/replica/log-storage-port.ts";
 import { Replica } from "../core/replica/replica.ts";
@@ -38,6 +39,7 @@ import { AlarmJobs } from "./alarm-jobs.ts";
 import type { NameHistory } from "./directory-object.ts";
 import { identitiesOf } from "./identities.ts";
 import { workerOutbound, workerProber } from "./outbound.ts";
+import { NEARLY_FULL, explainLimit, isNearlyFull } from "./platform-limits.ts";
 import { QuietLeases } from "./quiet-leases.ts";
 import { Subrequests } from "./subrequests.ts";
 import { Backups } from "./backups.ts";
@@ -66,6 +68,8 @@ const TOKEN_KEY_BYTES = 32;
 const DISK_BYTES_MAX = 9_500_000_000;
 /** How long the empty tables of a namespace that has only been read are kept for the next reader. */
 const UNUSED_MS = 10 * 60_000;
+/** Minimum interval of the log line about a limit of the platform, which refuses every write. */
+const LIMIT_LOG_MS = 60_000;
 
 /** Records that an administrator has created the namespace, so that it exists without a write. */
 export const markCreated = (sql: ClosableDatabase["sql"]): void => writeMetadata(sql, "created", "yes");
@@ -101,6 +105,7 @@ export class NamespaceMember {
   readonly #state: SqlStateStorage;
   readonly #onError: MemberOptions["onError"];
   readonly #onFailed: MemberOptions["onFailed"];
+  readonly #onNotice: MemberOptions["onNotice"];
   readonly replica: Replica;
   readonly app: App;
   readonly sockets: V1Sockets;
@@ -119,6 +124,8 @@ export class NamespaceMember {
   #isClosed: boolean;
   #isHalted = false;
   #maintainedAtMs = -Infinity;
+  #limitLoggedAtMs = -Infinity;
+  #hasWarnedOfSize = false;
   /** Requests without a response and open streams, and a function that cancels the timer that runs while there are any. */
   #waiting = 0;
   #cancelTimer: (() => void) | undefined;
@@ -140,10 +147,15 @@ export class NamespaceMember {
     this.#storage = storage;
     this.#onError = onError;
     this.#onFailed = options.onFailed;
+    this.#onNotice = options.onNotice;
     const hasChecks = settings.serviceCheckHosts.length > 0;
     this.#subrequests = new Subrequests({ hasChecks });
     this.#alarm = new AlarmClock(storage, (error) => onError(error, { what: "setting the alarm" }));
-    const tables = (this.#tables = new ClosableDatabase(storage));
+    const tables = (this.#tables = new ClosableDatabase({
+      sql: storage.sql,
+      transactionSync: (work) => this.#transaction(work),
+      sync: () => storage.sync(),
+    }));
     const state = (this.#state = openState(tables, options.history?.nextRevision));
     dropRestored(storage.sql);
     const known = readMetadata(storage.sql, "birth");
@@ -156,7 +168,7 @@ export class NamespaceMember {
     const { appliedIndex } = state.load();
     const rulesSince = state.versionSupportedSince(clock.wallMs());
     this.#consensus = new StoredSolo({
-      storage: { transaction: (work) => storage.transactionSync(work), sync: () => this.#sync() },
+      storage: { transaction: (work) => this.#transaction(work), sync: () => this.#sync() },
       identity: initial.identity,
       appliedIndex,
       meta: { name: "default", peerUrls: [], clientUrls: [], rules: LATEST_STATE_VERSION, rulesSince },
@@ -318,6 +330,22 @@ export class NamespaceMember {
     });
   }
 
+  /** Runs a transaction, and names a limit of the platform that refuses it. That is logged too, because only a job may have met it. */
+  #transaction<T>(work: () => T): T {
+    try {
+      return this.#storage.transactionSync(work);
+    } catch (error) {
+      const limit = isQuorateError(error) ? undefined : explainLimit(error);
+      if (limit === undefined) throw error;
+      const explained = errNotStored(new Error(limit, { cause: error }));
+      if (clock.monotonicMs() - this.#limitLoggedAtMs >= LIMIT_LOG_MS) {
+        this.#limitLoggedAtMs = clock.monotonicMs();
+        this.#onError(explained, { what: "a write" });
+      }
+      throw explained;
+    }
+  }
+
   /** Sets the alarm in the same event-loop iteration as the transaction, so that both commit atomically. */
   #sync(): Promise<void> {
     this.#followAuth();
@@ -407,6 +435,13 @@ export class NamespaceMember {
     this.#maintainedAtMs = now;
     this.#alarm.renewIfOverdue(clock.wallMs());
     this.replica.tick();
+    this.#warnOfSize();
+  }
+
+  #warnOfSize(): void {
+    if (this.#hasWarnedOfSize || !isNearlyFull(this.#storage.sql.databaseSize)) return;
+    this.#hasWarnedOfSize = true;
+    this.#onNotice("warn", NEARLY_FULL);
   }
 
   /** Does all due work and sets the alarm for the next time. Failed work is retried then. */
@@ -454,6 +489,11 @@ export class NamespaceMember {
   /** Whether the namespace has been written or created. If it has only been read, its tables are temporary. */
   get exists(): boolean {
     return this.#isListed || this.#isCreated || this.replica.defaultKeyspace.store.appliedIndex > 0;
+  }
+
+  /** When background work is due next; null if there is none. */
+  get nextWorkMs(): number | null {
+    return this.#alarm.isHandlerRunning ? clock.wallMs() : this.#alarm.at;
   }
 
   /** Sets the alarm that deletes the tables of a namespace that does not exist. */

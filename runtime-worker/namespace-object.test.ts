@@ -18,7 +18,8 @@ function objectOf() {
     deleteAlarm: async () => void (held.alarm = null),
     deleteAll: async () => tables().forEach(({ name }) => db.sql.exec(`DROP TABLE ${String(name)}`)),
   });
-  const directory = new QuorateDirectory({ storage: sqliteStorage() } as never);
+  const directoryStorage = Object.assign(sqliteStorage(), { setAlarm: async () => {} });
+  const directory = new QuorateDirectory({ storage: directoryStorage, waitUntil: () => {} } as never);
   const stub = { fetch: async (request: Request) => (held.isDirectoryDown ? Response.error() : directory.fetch(request)) };
   const env = { ADMIN_TOKEN: "secret", DIRECTORY: { idFromName: String, get: () => stub } };
   const state = {

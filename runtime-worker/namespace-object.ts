@@ -8,7 +8,7 @@ import { closedReply, errorReply } from "../core/api/http/pages.ts";
 import { Access } from "../core/api/http/access.ts";
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
 import { TIME } from "../core/api/v1/framework/reply.ts";
-import { type NameHistory, fetchDirectory, findNamespace } from "./directory-object.ts";
+import { type NameHistory, askForWakeUp, fetchDirectory, findNamespace } from "./directory-object.ts";
 import { isOwnersUrl } from "../core/owner-address.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import { administer, administerBackups, administerSnapshot } from "./administration.ts";
@@ -23,6 +23,7 @@ import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";
 import { type Env, QUOTA_BYTES_MAX, SettingError, type Settings } from "./settings.ts";
 import { VERSION } from "./version.ts";
+import { WakeUpRequest } from "./wake-ups.ts";
 import type { AuditedOperation } from "./administered.ts";
 
 const CLOSED =
@@ -52,6 +53,7 @@ interface Open {
   readonly sockets: HibernatingSockets;
   readonly settings: Settings;
   readonly audit: Audit | undefined;
+  readonly wakeUp: WakeUpRequest;
 }
 
 export class QuorateNamespace {
@@ -108,7 +110,8 @@ export class QuorateNamespace {
       onError: (error) => onError(error, { what: "a WebSocket" }),
     });
     await sockets.resume(this.#state.getWebSockets());
-    return { member, sockets, settings, audit };
+    const ask = (resetMs: number): Promise<void> => askForWakeUp(this.#env, settings, { name: this.#name!, resetMs });
+    return { member, sockets, settings, audit, wakeUp: new WakeUpRequest(this.#state.storage.sql, ask) };
   }
 
   /** As on Node, records of the default store do not name it. */
@@ -210,8 +213,16 @@ export class QuorateNamespace {
         member.runMaintenance();
         member.expireIfUnused();
         if (!existed && member.exists && !member.isListed) await this.#register(open);
+        this.#askForWakeUp(open);
       }
     }
+  }
+
+  #askForWakeUp({ member, wakeUp }: Open): void {
+    if (this.#isReplaced || !member.exists) return;
+    const onError = (error: unknown): void =>
+      log("warn", "no wake-up was arranged for the next reset of the daily limits", { namespace: this.#name, error });
+    this.#state.waitUntil(wakeUp.cover(member.nextWorkMs).catch(onError));
   }
 
   /** The directory learns the revision first, so that it is never lost. If a step fails, the namespace still exists with all its data. */

@@ -6,6 +6,7 @@ import { problemOf } from "../core/api/http/problem.ts";
 import { pathAndQuery } from "../core/api/http/exchange-fetch.ts";
 import { errorReply } from "../core/api/http/pages.ts";
 import { QuorateError, isQuorateError } from "../core/errors.ts";
+import { explainLimit } from "./platform-limits.ts";
 import { type Env, type SettingError, corsOriginsOf } from "./settings.ts";
 import { isOverloaded, isRead } from "./stubs.ts";
 
@@ -62,7 +63,8 @@ function withCors(response: Response, request: Request, { path, corsOrigins }: O
 export function unavailable(request: Request, { path, corsOrigins, error }: Failure): Response {
   const overloaded = isOverloaded(error);
   const seconds = RETRY_AFTER_SECONDS[overloaded ? "overloaded" : "failed"];
-  const detail = overloaded ? "the namespace is overloaded: send fewer requests" : "the namespace did not respond: try again";
+  const usual = overloaded ? "the namespace is overloaded: send fewer requests" : "the namespace did not respond: try again";
+  const detail = explainLimit(error) ?? usual;
   const fields = { outcome: isRead(request, path) ? "none" : "unknown", retryAfterMs: seconds * 1_000, ...(overloaded && { overloaded }) };
   return withCors(refusal(503, "unavailable", detail, { "retry-after": String(seconds) }, fields), request, { path, corsOrigins });
 }

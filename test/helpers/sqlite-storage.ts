@@ -55,7 +55,8 @@ export function sqliteStorage(path = ":memory:"): SqliteStorage {
         database.exec(`RELEASE ${name}`);
         return result;
       } catch (error) {
-        database.exec(`ROLLBACK TO ${name}; RELEASE ${name}`);
+        // A full database may have rolled back by itself.
+        if (database.isTransaction) database.exec(`ROLLBACK TO ${name}; RELEASE ${name}`);
         throw error;
       } finally {
         depth--;

@@ -41,7 +41,8 @@ function meteredObject() {
       }, atMs - Date.now());
     },
   });
-  const directory = new QuorateDirectory({ storage: sqliteStorage() } as never);
+  const directoryStorage = Object.assign(sqliteStorage(), { setAlarm: async () => {} });
+  const directory = new QuorateDirectory({ storage: directoryStorage, waitUntil: () => {} } as never);
   const env = { ADMIN_TOKEN: "secret", DIRECTORY: { idFromName: String, get: () => directory } };
   const state = {
     ...{ storage, setWebSocketAutoResponse: () => {}, getWebSockets: () => [], waitUntil: () => {} },
