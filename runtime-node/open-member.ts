@@ -97,6 +97,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const scheduler = nodeScheduler();
   const replica: Replica = new Replica({
     consensus: new MeasuredConsensus(tracing.consensus(consensus), measures),
+    peers: consensus,
     clock,
     randomBytes,
     pause: () => scheduler.yield("system"),

@@ -88,6 +88,15 @@ export class AlarmManager {
     background("disarming the alarm NOSPACE", () => propose({ kind: "alarm", action: "deactivate", alarm }));
   }
 
+  /** Disarms the NOSPACE alarms of removed members, which nobody else would. If the store is still full, the next write raises one again. */
+  disarmRemoved(isRemoved: (memberId: string) => boolean): void {
+    const { store, propose, background } = this.#options;
+    for (const alarm of store.alarms()) {
+      if (alarm.alarm !== "nospace" || !isRemoved(alarm.memberId)) continue;
+      background("disarming the alarm of a removed member", () => propose({ kind: "alarm", action: "deactivate", alarm }));
+    }
+  }
+
   /**
    * Makes all members compare their states, once a minute. Called by the leader.
    *

@@ -1,6 +1,6 @@
 /** Three members in one process, with storage and network in memory, and a clock that the test controls. */
 import { hexId } from "../bytes/hex-id.ts";
-import { afterEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
 import { MemoryNetwork, type MemoryTransport } from "../../test/helpers/memory-transport.ts";
 import { ascii } from "../bytes/bytes.ts";
@@ -12,7 +12,9 @@ import { NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../store/state-ma
 import type { StateMachine } from "../store/state-machine.ts";
 import { ALWAYS, type MemberMeta, formatMemberMeta, parseMemberMeta } from "./consensus-port.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
+import type { LogStorage } from "./log-storage-port.ts";
 import { RaftConsensus } from "./raft-consensus.ts";
+import { errDiskFull } from "../errors.ts";
 import { InvariantError } from "../invariant.ts";
 import { Replica } from "./replica.ts";
 
@@ -24,7 +26,40 @@ async function settle(): Promise<void> {
   for (let step = 0; step < 400; step++) await Promise.resolve();
 }
 
+/** Storage whose writes a test can stop. */
+class FaultyStorage extends MemoryLogStorage {
+  #fault: "full" | "hanging" | null = null;
+  #writable = Promise.resolve();
+  #open = (): void => {};
+  fitsSnapshots = true;
+  snapshotAttempts = 0;
+
+  constructor(disk: MemoryLogDisk) {
+    super(disk, () => this.#writable);
+  }
+
+  stopWrites(fault: "full" | "hanging"): void {
+    this.#fault = fault;
+    this.#writable = new Promise((resolve) => (this.#open = resolve));
+  }
+
+  resumeWrites(): void {
+    this.#fault = null;
+    this.#open();
+  }
+
+  shortage(): string | null {
+    return this.#fault === "full" ? "the disk is full" : null;
+  }
+
+  override createSnapshot(...meta: Parameters<LogStorage["createSnapshot"]>): ReturnType<LogStorage["createSnapshot"]> {
+    this.snapshotAttempts++;
+    return this.fitsSnapshots ? super.createSnapshot(...meta) : Promise.reject(errDiskFull("snapshot"));
+  }
+}
+
 class Cluster {
+  readonly storages = new Map<string, FaultyStorage>();
   readonly network = new MemoryNetwork();
   readonly clock = { now: 1_000_000 };
   readonly disks = new Map<string, MemoryLogDisk>();
@@ -48,8 +83,10 @@ class Cluster {
     this.disks.set(id, disk);
     const transport = this.network.transport(id);
     const meta = (one: string) => ({ name: `m${one}`, peerUrls: [`http://${one}:2380`], clientUrls: [`http://${one}:2379`] });
+    const storage = new FaultyStorage(disk);
+    this.storages.set(id, storage);
     const consensus = new RaftConsensus({
-      storage: new MemoryLogStorage(disk),
+      storage,
       transport,
       begin: async () => ({
         identity: { clusterId: "77", memberId: id, diskId: `9${id}` },
@@ -62,6 +99,7 @@ class Cluster {
     });
     const replica = new Replica({
       consensus,
+      peers: consensus,
       clock: { wallMs: () => this.clock.now, monotonicMs: () => this.clock.now },
       randomBytes: (count) => new Uint8Array(count).fill(this.random.shift() ?? 7),
       pause: () => Promise.resolve(),
@@ -502,10 +540,11 @@ describe("Replica on RaftConsensus", () => {
     }
   });
 
-  test("a member without space for its log refuses new data and raises an alarm, but allows reads and deletes", async () => {
+  test("if a majority has no space for its log, new data is refused with an alarm, but reads and deletes work", async () => {
     const leader = await three();
     await cluster.put(leader, "k", "v");
-    cluster.disks.get(leader)!.reserve = "low";
+    for (const id of [leader, others(leader)[0]!]) cluster.disks.get(id)!.reserve = "low";
+    await cluster.run(500);
     await expect(cluster.put(leader, "more")).rejects.toMatchObject({ reason: "noSpace" });
     await cluster.run(500);
     expect(cluster.replica(leader).store.alarms()).toEqual([{ memberId: leader, alarm: "nospace" }]);
@@ -519,8 +558,10 @@ describe("Replica on RaftConsensus", () => {
   });
 
   test("space-freeing transactions work in a full cluster, through any member, and all members end up with the same state", async () => {
-    const leader = await three();
-    for (const id of IDS) cluster.replica(id).quotaBytes = 50_000;
+    cluster = new Cluster();
+    for (const id of IDS) cluster.quotas.set(id, 50_000);
+    for (const id of IDS) await cluster.start(id);
+    const leader = await cluster.untilLeader();
     const value = "x".repeat(10_000);
     const full = (async () => {
       for (let n = 0; n < 10; n++) await cluster.put(others(leader)[0]!, `k${n}`, value);
@@ -883,4 +924,151 @@ test("the budget compacts nothing that a watch on a follower needs to resume, al
   store.resumable.delete(watch);
   expect(await compactedAfter(3)).toBe(8);
   expect(await compactedAfter(10)).toBeGreaterThan(9);
+});
+
+describe("a shortage on some members", () => {
+  const VALUE = "x".repeat(10_000);
+  let cluster: Cluster;
+  let [leader, b, c] = ["", "", ""];
+  beforeEach(async () => {
+    cluster = new Cluster();
+    for (const id of IDS) await cluster.start(id);
+    leader = await cluster.untilLeader();
+    [b, c] = IDS.filter((id) => id !== leader) as [string, string];
+    await cluster.put(leader, "first", VALUE);
+  });
+  afterEach(() => expect(cluster.failures).toEqual([]));
+
+  const alarms = () => cluster.replica(cluster.leaders()[0]!).store.alarms();
+  const isStalled = (id: string) => cluster.replica(id).status().isStalled;
+  const setReserve = (id: string, reserve: "ok" | "low"): void => void (cluster.disks.get(id)!.reserve = reserve);
+  /** As the memory guard does. @param part the fraction of the lowered quota that the data uses */
+  const lowerQuota = (id: string, part: number): void => {
+    cluster.replica(id).quotaBytes = Math.floor(cluster.replica(id).store.sizeInUseBytes() / part);
+  };
+  const expectAgreement = async (): Promise<void> => {
+    await cluster.run(7_000);
+    expect(IDS.map(isStalled)).toEqual([false, false, false]);
+    expect(new Set(IDS.map((id) => cluster.replica(id).store.hash())).size).toBe(1);
+  };
+
+  test("a follower that is using up its reserve passes writes on, also while another member is down", async () => {
+    setReserve(c, "low");
+    await cluster.put(c, "k");
+    await cluster.kill(b);
+    await cluster.run(3_000);
+    await cluster.put(c, "k");
+    expect(alarms()).toEqual([]);
+  });
+
+  test.each([
+    ["disk space", () => setReserve(leader, "low")],
+    ["memory", () => lowerQuota(leader, 0.8)],
+  ])("a leader that lacks %s hands over, and no write fails", async (_, begin) => {
+    begin();
+    for (let n = 0; n < 10; n++) {
+      await cluster.put(leader, `k${n}`, VALUE);
+      await cluster.run(TICK_MS);
+    }
+    const { term } = cluster.replica(b);
+    await cluster.run(20_000);
+    expect(cluster.leaders()).not.toContain(leader);
+    expect([alarms(), cluster.replica(b).term]).toEqual([[], term]);
+  });
+
+  test("members with nearly equal memory do not pass leadership around", async () => {
+    for (const id of IDS) lowerQuota(id, id === leader ? 0.8 : 0.7);
+    const { term } = cluster.replica(leader);
+    await cluster.run(20_000);
+    expect(cluster.replica(leader).term).toBe(term);
+  });
+
+  test.each([
+    ["a full disk", () => cluster.storages.get(c)!.stopWrites("full"), () => cluster.storages.get(c)!.resumeWrites()],
+    ["a hanging disk", () => cluster.storages.get(c)!.stopWrites("hanging"), () => cluster.storages.get(c)!.resumeWrites()],
+    ["no memory", () => lowerQuota(c, 1.1), () => void (cluster.replica(c).quotaBytes = 1e9)],
+  ])("a follower with %s ends its watches, refuses reads, and returns by itself", async (_, begin, end) => {
+    const ended: string[] = [];
+    cluster.replica(c).onLeaderless(() => ended.push("v1"));
+    cluster.replica(c).defaultKeyspace.onStalled(() => ended.push("etcd"));
+    begin();
+    await cluster.put(leader, "k", "1");
+    await cluster.run(6_000);
+    await cluster.put(leader, "k", "2");
+    expect(ended.toSorted()).toEqual(["etcd", "v1"]);
+    await expect(cluster.replica(c).readBarrier()).rejects.toMatchObject({ reason: "noLeader" });
+    const before = cluster.clock.now;
+    await cluster.put(c, "k", "3");
+    expect(cluster.clock.now - before).toBeLessThan(1_000);
+    expect(cluster.replica(c).store.revision).toBeLessThan(cluster.replica(leader).store.revision - 1);
+    expect(alarms()).toEqual([]);
+    end();
+    await expectAgreement();
+    expect(await cluster.get(c, "k")).toBe("3");
+  });
+
+  test("a follower whose disk is too full for the leader's snapshot is stalled, and tries again every few seconds", async () => {
+    await cluster.kill(c);
+    await cluster.run(3_000);
+    const put = { kind: "txn", ...txnOf([], [putOp(ascii("k"), ascii(""))]) } as const;
+    for (let n = 0; n < 6; n++)
+      await cluster.during(Promise.all(Array.from({ length: 1_000 }, () => cluster.replica(leader).propose(put))));
+    await cluster.during(cluster.replica(leader).takeSnapshot());
+    await cluster.start(c);
+    const storage = cluster.storages.get(c)!;
+    storage.fitsSnapshots = false;
+    cluster.network.heal();
+    await cluster.run(9_000);
+    expect([isStalled(c), storage.snapshotAttempts]).toEqual([true, 2]);
+    storage.fitsSnapshots = true;
+    await expectAgreement();
+  });
+
+  test("two full followers stop new data until one of them has room, even if the other is down by then", async () => {
+    cluster.storages.get(c)!.stopWrites("full");
+    setReserve(b, "low");
+    await cluster.run(500);
+    for (const id of IDS) await expect(cluster.put(id, "k")).rejects.toMatchObject({ reason: "noSpace" });
+    await cluster.kill(c);
+    await cluster.run(20_000);
+    expect(alarms()).toEqual([{ memberId: leader, alarm: "nospace" }]);
+    setReserve(b, "ok");
+    await cluster.run(13_000);
+    await cluster.put(b, "k");
+  });
+
+  test("two followers without memory keep applying, and raise the alarm", async () => {
+    for (const id of [b, c]) lowerQuota(id, 1.1);
+    await cluster.run(4_000);
+    await expect(cluster.put(leader, "k")).rejects.toMatchObject({ reason: "noSpace" });
+    expect([b, c].map(isStalled)).toEqual([false, false]);
+  });
+
+  test.each([
+    ["the quorum needs it", () => cluster.kill(b)],
+    [
+      "the data has become smaller",
+      async () => {
+        await cluster.during(cluster.replica(leader).propose({ kind: "delete", ...oneKey(ascii("first")), prevKv: false }));
+        await cluster.during(cluster.replica(leader).propose({ kind: "compact", revision: cluster.replica(leader).store.revision }));
+      },
+    ],
+  ])("a follower without memory applies writes again when %s", async (_, change) => {
+    lowerQuota(c, 1.1);
+    await cluster.run(1_000);
+    expect(isStalled(c)).toBe(true);
+    await change();
+    await cluster.run(3_000);
+    expect(isStalled(c)).toBe(false);
+  });
+
+  test("the alarm of a member ends when that member is removed", async () => {
+    await cluster.during(cluster.replica(c).propose({ kind: "alarm", action: "activate", alarm: { memberId: c, alarm: "nospace" } }));
+    await cluster.run(3_000);
+    expect(alarms()).toHaveLength(1);
+    await cluster.kill(c);
+    await cluster.during(cluster.members.get(leader)!.consensus.changeMembership({ remove: [c] }));
+    await cluster.run(2_000);
+    expect(alarms()).toEqual([]);
+  });
 });

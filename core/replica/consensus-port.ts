@@ -64,6 +64,18 @@ export interface ConsensusStatus {
   readonly accessIndex?: Index;
   /** A problem on this member that an operator should know about; null if there is none. */
   readonly problem: string | null;
+  /** See `MemberStatus.isStalled`. */
+  readonly isStalled?: boolean;
+}
+
+/** What a member of a cluster needs to keep its own shortage from affecting the others: see own-shortage.ts. */
+export interface ConsensusPeers {
+  /** See `Transport.call`. */
+  callPeer(to: NodeId, request: unknown, timeoutMs: number): Promise<unknown>;
+  /** Whether the log or a snapshot from the leader does not fit on the disk. */
+  readonly lacksSpace: boolean;
+  /** Stops accepting entries and snapshots from the leader. @param problem the reason, for the operator; null continues */
+  pauseLog(problem: string | null): void;
 }
 
 /** A member in the current configuration. */

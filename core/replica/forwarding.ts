@@ -59,6 +59,10 @@ export class ForwardingCluster implements Cluster {
     return this.#cluster.onLeaderless?.(listener) ?? (() => {});
   }
 
+  onStalled(listener: () => void): () => void {
+    return this.#cluster.onStalled?.(listener) ?? (() => {});
+  }
+
   reconfigure(change: ClusterChange): Promise<PeerInfo | undefined> {
     return this.#cluster.reconfigure(change);
   }

@@ -41,7 +41,7 @@ const BUDGET_CHECK_MS = 10_000;
 export interface KeyspaceHost
   extends
     Pick<LessorOptions, "clock" | "randomBytes" | "pause" | "leaderTerm" | "callLeader" | "onNotice">,
-    Pick<QuotaManagerOptions, "appliedIndex" | "hasReplayed" | "logReserve"> {
+    Pick<QuotaManagerOptions, "appliedIndex" | "hasReplayed" | "room" | "isRemoved"> {
   /** Its `propose` appends to the shared log. */
   readonly cluster: Cluster & Pick<Member, "propose">;
   readonly leaderRequests: Pick<LeaderRequests, "send">;

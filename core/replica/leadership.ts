@@ -1,6 +1,6 @@
 /** Tracks who leads the cluster as far as this member knows, reports changes to the operator, and sends requests to the leader. */
 import { hexId } from "../bytes/hex-id.ts";
-import { errNoLeader, isQuorateError, isReason } from "../errors.ts";
+import { QuorateError, errNoLeader, isQuorateError, isReason } from "../errors.ts";
 import type { NodeId, Term } from "../raft/types.ts";
 import type { AccessChecks, CheckedAt } from "./access-checks.ts";
 import type { Clock } from "./clock-port.ts";
@@ -47,6 +47,11 @@ const FIRST_LEADER_MS = 30_000;
 /** Listeners called per tick. Each ends a request, and ending all at once would delay the election. */
 const LISTENERS_PER_TICK = 1_000;
 
+/** The refusal of a stalled member. It has the reason `noLeader`, after which clients of every release try another member. */
+export function errStalled(): QuorateError {
+  return new QuorateError("unavailable", "noLeader", "this member cannot apply writes because of its disk or memory: use another member");
+}
+
 /** The current leader, from the point of view of one member. */
 export class Leadership {
   readonly #options: LeadershipOptions;
@@ -69,6 +74,9 @@ export class Leadership {
   /** The last term whose leader runs a release before 0.7, which lacks the calls of `callIfSupported`. */
   #termOfEarlierRelease: Term | null = null;
   readonly #leaderlessListeners = new Set<() => void>();
+  /** See `MemberStatus.isStalled`. As of the last tick. */
+  #isStalled = false;
+  readonly #stalledListeners = new Set<() => void>();
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
@@ -110,26 +118,33 @@ export class Leadership {
 
   /** See `Member.onLeaderless`. */
   onLeaderless(listener: () => void): () => void {
-    if (this.#isLeaderless) listener();
+    if (this.#isLeaderless || this.#isStalled) listener();
     else this.#leaderlessListeners.add(listener);
     return () => void this.#leaderlessListeners.delete(listener);
+  }
+
+  /** See `Member.onStalled`. */
+  onStalled(listener: () => void): () => void {
+    if (this.#isStalled) listener();
+    else this.#stalledListeners.add(listener);
+    return () => void this.#stalledListeners.delete(listener);
+  }
+
+  get isStalled(): boolean {
+    return this.#isStalled;
   }
 
   get #isLeaderless(): boolean {
     return this.#leader === null && this.#options.clock.monotonicMs() - this.#leaderlessSinceMs >= LEADERLESS_MS;
   }
 
-  /** Calls the listeners of `onLeaderless` when they are due. */
+  /** Calls the listeners of `onLeaderless` and `onStalled` when they are due. */
   tick(nowMs: number): void {
     if (this.#leader === null) this.#leaderlessSinceMs = Math.min(this.#leaderlessSinceMs, nowMs);
-    if (!this.#isLeaderless) return;
-    this.#logNoQuorum(nowMs - this.#leaderlessSinceMs);
-    let left = LISTENERS_PER_TICK;
-    for (const listener of this.#leaderlessListeners) {
-      if (left-- === 0) return;
-      this.#leaderlessListeners.delete(listener);
-      listener();
-    }
+    this.#isStalled = this.#options.consensus.status().isStalled === true;
+    if (this.#isStalled) callSome(this.#stalledListeners);
+    if (this.#isLeaderless) this.#logNoQuorum(nowMs - this.#leaderlessSinceMs);
+    if (this.#isLeaderless || this.#isStalled) callSome(this.#leaderlessListeners);
   }
 
   /** Gives up leadership locally after a failure, whatever the other members believe. */
@@ -206,6 +221,7 @@ export class Leadership {
    * Charges a read that begins without a leader to the same memory budget as forwarded requests. @param barrier see `Member.readBarrier`
    */
   admitRead(barrier: () => Promise<void> | undefined): Promise<void> | undefined {
+    if (this.#isStalled) return Promise.reject(errStalled());
     if (this.#leader !== null) return barrier();
     return this.#hasCapacity(0) ? barrier()?.finally(this.#count(0)) : Promise.reject(errNoLeader());
   }
@@ -258,5 +274,15 @@ export class Leadership {
     const what = `${hadLeader ? "quorum lost" : "no quorum"}: no leader election has succeeded for ${Math.floor(leaderlessMs / 1_000)} s`;
     const why = "a majority of the members is down, or a network partition separates this member from them";
     this.#options.onNotice("warn", `${what}; ${why} (see quorate doctor)`, { term: this.#term });
+  }
+}
+
+/** Calls and removes as many listeners as one tick allows. */
+function callSome(listeners: Set<() => void>): void {
+  let left = LISTENERS_PER_TICK;
+  for (const listener of listeners) {
+    if (left-- === 0) return;
+    listeners.delete(listener);
+    listener();
   }
 }

@@ -33,6 +33,8 @@ export interface MemberStatus {
   readonly learner: boolean;
   /** Problems on this member, one sentence each, such as alarms or a hanging disk. Empty if it is healthy. */
   readonly problems: readonly string[];
+  /** Whether it cannot apply writes, while other members may. Its disk is full or hangs, or its memory is used up. */
+  readonly isStalled?: boolean;
   /** Milliseconds since 1970. */
   readonly startedAt: number;
   /** When the current leader was elected, in milliseconds since 1970. */
@@ -87,11 +89,13 @@ export interface Cluster {
   /** Resolves when a read of `store` is linearizable. Returns undefined if it already is. @throws QuorateError noLeader */
   readBarrier(): Promise<void> | undefined;
   /**
-   * Calls `listener` once, as soon as this member has had no leader for three seconds. Its state may then be arbitrarily stale. Omitted by
-   * members that always lead.
+   * Calls `listener` once, as soon as this member has had no leader for three seconds, or is stalled. Its state may then be arbitrarily
+   * stale. Omitted by members that always lead.
    * @returns a function that removes the listener
    */
   onLeaderless?(listener: () => void): () => void;
+  /** Like `onLeaderless`, but only for `MemberStatus.isStalled`. For etcd's watches, which outlast a lost leader. */
+  onStalled?(listener: () => void): () => void;
   /** Changes the membership or the leader. @returns the new member for `add` @throws QuorateError see `ClusterChange` */
   reconfigure(change: ClusterChange): Promise<PeerInfo | undefined>;
 }

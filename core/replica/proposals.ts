@@ -45,6 +45,8 @@ export interface ProposalsOptions {
   readonly appliedIndex: () => Index;
   /** On a leader: whether it has applied the entries of earlier leaders, and all that it has committed. */
   readonly isCaughtUp: () => boolean;
+  /** See `OwnShortage.isHandingOver`. Has the effect of `isHeld`. */
+  readonly isHandingOver: () => boolean;
   /** See `AuthLimit.admit`. */
   readonly admitAuth: (command: CommandBody) => void;
   /** Yields to the event loop. */
@@ -157,7 +159,7 @@ export class Proposals {
     const inner = unwrap(body);
     store.cost.check(inner, body.session);
     store.cost.admitForWatchers(inner);
-    if (!time.isKnown || this.isHeld) return null;
+    if (!time.isKnown || this.isHeld || this.#options.isHandingOver()) return null;
     const command = { ...body, time: time.stamp(body) } as Command;
     lessor.admit(inner);
     // A follower may not know yet what was deleted.
@@ -197,7 +199,8 @@ export class Proposals {
     this.#forwarding++;
     try {
       const { applied, index } = await this.#callLeader(body, check);
-      await this.untilApplied(index);
+      // Clients of etcd do not repeat a write on another member, so a stalled member still passes theirs on.
+      if (!this.#options.leadership.isStalled) await this.untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
       return known;

@@ -4,6 +4,7 @@
  *
  * - Near the quota, history outside a configured retention is compacted, oldest first. The compaction precedes the write in the log.
  * - The smallest quota of the voting members applies.
+ * - A full disk, or a quota that is lowered for lack of memory, applies only if no majority has room (own-shortage.ts).
  * - Beyond the quota, writes are refused, and the alarm NOSPACE is raised. Every member then refuses commands that may add data.
  * - Space-freeing transactions must always work, even if they write a little (see space-freeing.ts). Since state-machine version 2, they
  *   are executed despite the alarm. Before, the leader disarms the alarm, proposes the command, and raises the alarm again, as three
@@ -27,6 +28,7 @@ import {
   DISARM_QUOTA_PART,
   UNFREED_QUOTA_PART,
 } from "./limits.ts";
+import type { OwnShortage } from "./own-shortage.ts";
 import { mayGrow } from "../store/alarms.ts";
 
 export interface QuotaManagerOptions {
@@ -41,8 +43,9 @@ export interface QuotaManagerOptions {
   /** Whether the log found at startup is completely applied. */
   readonly hasReplayed: () => boolean;
   readonly monotonicMs: () => number;
-  /** "low" if the device has no space left beyond what the log has reserved. */
-  readonly logReserve: () => "ok" | "low";
+  readonly room: Pick<OwnShortage, "isDiskFull" | "majorityLacksDisk" | "othersMayHaveRoom">;
+  /** Whether a member was removed from the cluster. */
+  readonly isRemoved: (memberId: string) => boolean;
   /** Proposes a compaction at once, and waits for it in the background. */
   readonly compact: (revision: number) => void;
 }
@@ -72,6 +75,13 @@ export class QuotaManager {
     this.#configuredQuotaBytes = options.configuredQuotaBytes ?? (() => quotaBytes);
   }
 
+  /** The quota that limits the whole store. */
+  get #quotaBytes(): number {
+    const { store, room } = this.#options;
+    const configured = this.#configuredQuotaBytes();
+    return store.quotaBytes < configured && room.othersMayHaveRoom ? configured : store.quotaBytes;
+  }
+
   /**
    * Decides whether a command may be proposed now. May propose a compaction first.
    * @param bytes encoded size of the command, as an estimate of what it adds
@@ -79,33 +89,37 @@ export class QuotaManager {
    * @throws QuorateError noSpace
    */
   admit(command: CommandBody, bytes: number): readonly Alarm[] {
-    const { store, alarms, logReserve, isLeading } = this.#options;
-    const isLow = logReserve() === "low";
+    const { store, alarms, room, isLeading } = this.#options;
+    const isLow = room.majorityLacksDisk;
     const isAlarmed = store.alarms().length > 0 || this.#pendingAlarms.length > 0;
-    if (!isLow && !isAlarmed && store.sizeBytes() + bytes <= store.quotaBytes * HISTORY_QUOTA_PART) return NONE;
+    if (!isLow && !isAlarmed && store.sizeBytes() + bytes <= this.#quotaBytes * HISTORY_QUOTA_PART) return NONE;
     // These precede or replace writes that are refused, so any number of them could fill a disk.
     const beginsRecord = command.kind === "request" && (command.action === "claim" || command.action === "refuse");
     if (beginsRecord && (isLow || (isLeading() && this.#mayOtherDiskBeFull()))) throw errNoSpace();
     if (!mayGrow(command)) return NONE;
     if (!isLeading()) {
-      // The leader decides about the quota. The space of this member's own device concerns only this member.
+      // The leader decides about the quota, and raises the alarm. One of a release before 0.10 does not know about the disks of others.
       if (!isLow || store.isSpaceFreeing(command)) return NONE;
-    } else {
-      const fits = !isLow && this.#freeSpace(bytes, false);
-      if (isAlarmed) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
-      const raised = this.#raised();
-      if (fits && raised.length === 0) return NONE;
-      if (store.isSpaceFreeing(command) && this.#mayExceed(bytes, isLow)) return store.rules < 2 ? raised : NONE;
-      if (fits) throw errNoSpace(); // until the alarm is disarmed; in the log, refused writes could fill the disk again
+      throw errNoSpace();
     }
-    alarms.raiseNoSpace(isLow ? "the disk is almost full" : "the space quota is exceeded");
+    const fits = !isLow && this.#freeSpace(bytes, false);
+    if (isAlarmed) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
+    const raised = this.#raised();
+    if (fits && raised.length === 0) return NONE;
+    if (store.isSpaceFreeing(command) && this.#mayExceed(bytes, isLow)) return store.rules < 2 ? raised : NONE;
+    if (fits) throw errNoSpace(); // until the alarm is disarmed; in the log, refused writes could fill the disk again
+    const fullDisks = room.isDiskFull ? "the disk is almost full" : "the disks of other members are almost full";
+    alarms.raiseNoSpace(isLow ? fullDisks : "the space quota is exceeded");
     throw errNoSpace();
   }
 
-  /** An alarm does not name its cause, but with data well below the quota it is not the quota. */
+  /**
+   * A release before 0.10 raises the alarm for its own disk. An alarm does not name its cause, but with data well below the quota it is not
+   * the quota.
+   */
   #mayOtherDiskBeFull(): boolean {
     const { store, alarms } = this.#options;
-    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= store.quotaBytes * DISARM_QUOTA_PART;
+    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= this.#quotaBytes * DISARM_QUOTA_PART;
   }
 
   /** Records a proposed alarm change. */
@@ -125,8 +139,9 @@ export class QuotaManager {
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     if (!isLeading()) this.#enforceFollowerQuota();
-    else if (store.alarms().length > 0) this.#freeSpace(store.quotaBytes * (1 - DISARM_QUOTA_PART), true);
+    else if (store.alarms().length > 0) this.#freeSpace(this.#quotaBytes * (1 - DISARM_QUOTA_PART), true);
     this.#disarmAlarm();
+    if (isLeading()) this.#options.alarms.disarmRemoved(this.#options.isRemoved);
   }
 
   /**
@@ -136,15 +151,15 @@ export class QuotaManager {
   #enforceFollowerQuota(): void {
     const { store, alarms, hasReplayed, isLearner } = this.#options;
     const wasOver = this.#isOver;
-    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > this.#configuredQuotaBytes();
+    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > Math.min(this.#configuredQuotaBytes(), this.#quotaBytes);
     if (!this.#isOver || !wasOver || store.alarms().some(({ alarm }) => alarm === "nospace")) return;
     if (!this.#freeSpace(0, true)) alarms.raiseNoSpace("the space quota of this member is exceeded");
   }
 
   #disarmAlarm(): void {
-    const { store, alarms, logReserve, monotonicMs, hasReplayed } = this.#options;
+    const { store, alarms, room, monotonicMs, hasReplayed } = this.#options;
     if (!hasReplayed()) return; // an alarm from before the start would look like a new one
-    const hasSpace = logReserve() === "ok" && store.sizeInUseBytes() <= store.quotaBytes * DISARM_QUOTA_PART;
+    const hasSpace = !room.majorityLacksDisk && store.sizeInUseBytes() <= this.#quotaBytes * DISARM_QUOTA_PART;
     alarms.disarmNoSpace(monotonicMs(), hasSpace);
   }
 
@@ -167,7 +182,7 @@ export class QuotaManager {
     const { store } = this.#options;
     if (isLow) return bytes <= SPACE_FREEING_BYTES_MAX;
     this.#freeSpace(bytes, true);
-    return store.sizeInUseBytes() + bytes <= store.quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
+    return store.sizeInUseBytes() + bytes <= this.#quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
   }
 
   /**
@@ -179,15 +194,16 @@ export class QuotaManager {
     const { store } = this.#options;
     this.#pendingCompactions = this.#pendingCompactions.filter(({ revision }) => revision > store.compactedRevision);
     const size = this.#pendingCompactions.reduce((remaining, ahead) => remaining - ahead.bytes, store.sizeInUseBytes() + bytes);
-    if (size <= store.quotaBytes * HISTORY_QUOTA_PART) return this.#isFreed(bytes);
-    const freed = partly || size > store.quotaBytes || size >= this.#rescanAtBytes ? this.#deleteHistory(size, partly) : 0;
-    return size - freed <= store.quotaBytes && this.#isFreed(bytes);
+    if (size <= this.#quotaBytes * HISTORY_QUOTA_PART) return this.#isFreed(bytes);
+    const freed = partly || size > this.#quotaBytes || size >= this.#rescanAtBytes ? this.#deleteHistory(size, partly) : 0;
+    return size - freed <= this.#quotaBytes && this.#isFreed(bytes);
   }
 
   /** Deletes the oldest history, and keeps as much as possible. @returns the number of bytes freed */
   #deleteHistory(size: number, partly: boolean): number {
     const { store, autoCompaction, monotonicMs, compact } = this.#options;
-    const { quotaBytes, revision, compactedRevision } = store;
+    const { revision, compactedRevision } = store;
+    const quotaBytes = this.#quotaBytes;
     const part = {
       after: this.#pendingCompactions.at(-1)?.revision ?? compactedRevision,
       upTo: autoCompaction.compactableRevision(monotonicMs(), revision),
@@ -214,7 +230,7 @@ export class QuotaManager {
   /** Whether compacted data leaves enough space, after freeing some if necessary. It cannot be freed while a snapshot is being read. */
   #isFreed(bytes: number): boolean {
     const { store } = this.#options;
-    const limit = store.quotaBytes * (1 + UNFREED_QUOTA_PART);
+    const limit = this.#quotaBytes * (1 + UNFREED_QUOTA_PART);
     while (store.sizeBytes() + bytes > limit && !store.compactStep(COMPACTION_SLICE));
     return store.sizeBytes() + bytes <= limit;
   }

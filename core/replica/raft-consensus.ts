@@ -25,11 +25,13 @@ import {
   type Consensus,
   type ConsensusHost,
   type ConsensusMember,
+  type ConsensusPeers,
   type ConsensusStatus,
   type Proposed,
   parseMemberMeta,
 } from "./consensus-port.ts";
 import { LeaderCalls } from "./leader-calls.ts";
+import { errStalled } from "./leadership.ts";
 import { type Beginning, beginLog } from "./log-beginning.ts";
 import type { Identity, LogStorage, Start } from "./log-storage-port.ts";
 import { LogWriter } from "./log-writer.ts";
@@ -66,9 +68,13 @@ const START_AGAIN = "Start it again: it then regains from the others what it lac
 
 /** Maximum number of writes in progress. Entries that arrive in the meantime share the next write (group commit). */
 const WRITES_MAX = 1;
+/** A member is stalled when a write has taken this many election timeouts. A shorter delay is not worth ending its watches. */
+const HANG_TIMEOUTS = 5;
+/** Election timeouts between attempts to fetch a snapshot that has not fitted on the disk. */
+const REFETCH_TIMEOUTS = 5;
 
 /** A member of a cluster. */
-export class RaftConsensus implements Consensus {
+export class RaftConsensus implements Consensus, ConsensusPeers {
   readonly #options: RaftConsensusOptions;
   readonly #storage: LogStorage;
   readonly #transport: Transport;
@@ -101,8 +107,12 @@ export class RaftConsensus implements Consensus {
   #term: Term = 0;
   #leader: NodeId | null = null;
   #applied: Index = 0;
-  /** Whether a stalled disk was logged. */
+  /** Whether it was logged that this member cannot write. */
   #stalled = false;
+  /** See `pauseLog`. */
+  #pausedFor: string | null = null;
+  /** The last snapshot that did not fit on the disk, and the tick of that attempt; null once this member has made progress. */
+  #unfitSnapshot: { readonly bytes: number; readonly tick: number } | null = null;
   /** Whether possible loss of acknowledged state was logged. */
   #loggedAmnesia = false;
   #config: { current: Config; index: Index; committed: boolean };
@@ -143,7 +153,9 @@ export class RaftConsensus implements Consensus {
       restore: async (meta, chunks) => {
         await this.#host!.restore(meta, chunks);
         this.#applied = meta.index;
+        this.#unfitSnapshot = null;
       },
+      onNoSpace: ({ size }) => void (this.#unfitSnapshot = { bytes: size, tick: this.#ticks }),
       onInstalled: (id, ok) => this.#installed(id, ok),
       onFailed: (error) => this.#fail(error),
       onNotice: options.onNotice,
@@ -301,7 +313,8 @@ export class RaftConsensus implements Consensus {
     this.#pump();
     this.#reads.tick();
     this.#calls.tick(ticks, this.#leader);
-    this.#watchDisk();
+    this.#watchWrites();
+    if (this.#isStalled) this.#reads.fail(errStalled());
     this.#logAmnesia();
   }
 
@@ -313,20 +326,57 @@ export class RaftConsensus implements Consensus {
     else this.#options.onNotice("info", "this member knows again what was committed, and votes");
   }
 
-  /** Logs when the disk hangs or recovers. The core transfers leadership by itself, but the operator has to know. */
-  #watchDisk(): void {
-    const stalled = this.#diskProblem() !== null;
+  /** Logs when writes stop or continue. The core transfers leadership by itself, but the operator has to know. */
+  #watchWrites(): void {
+    const stalled = this.#writeProblem() !== null;
     if (stalled === this.#stalled) return;
     this.#stalled = stalled;
-    this.#options.onNotice(stalled ? "warn" : "info", this.#diskProblem() ?? "the disk completes writes again");
+    this.#options.onNotice(stalled ? "warn" : "info", this.#writeProblem() ?? "this member completes writes again");
   }
 
-  #diskProblem(): string | null {
+  #writeProblem(): string | null {
     const shortage = this.#storage.shortage?.() ?? null;
     if (shortage !== null) return `${shortage}; until then, this member can neither write nor vote, but it answers serializable reads`;
-    const since = this.#writer.waitingSince;
-    if (since === null || this.#ticks - since <= this.#limits.diskStallTicks) return null;
+    if (this.#unfitSnapshot !== null) {
+      const mebibytes = Math.ceil(this.#unfitSnapshot.bytes / 2 ** 20);
+      return `the disk is full: this member applies no writes until a snapshot of ${mebibytes} MiB fits into its data directory`;
+    }
+    if (this.#writeTicks <= this.#limits.diskStallTicks) return this.#pausedFor;
     return "the disk hangs during a write to the log: this member can neither lead nor vote";
+  }
+
+  /** How long the oldest unfinished write has taken. */
+  get #writeTicks(): number {
+    return this.#ticks - (this.#writer.waitingSince ?? this.#ticks);
+  }
+
+  get #isLogFull(): boolean {
+    return (this.#storage.shortage?.() ?? null) !== null;
+  }
+
+  get lacksSpace(): boolean {
+    return this.#isLogFull || this.#unfitSnapshot !== null;
+  }
+
+  pauseLog(problem: string | null): void {
+    this.#pausedFor = problem;
+  }
+
+  /** No other member is ahead of a leader, or of a member without peers. */
+  get #isStalled(): boolean {
+    if (this.#leading || this.#members.length <= 1) return false;
+    return this.lacksSpace || this.#pausedFor !== null || this.#writeTicks > HANG_TIMEOUTS * this.#limits.electionTicks;
+  }
+
+  /**
+   * Whether a message brings data for which there is no room. It is dropped as if the network had lost it, and the leader repeats it.
+   * Otherwise entries and their replies would accumulate in memory.
+   */
+  #hasNoRoomFor({ kind }: Message): boolean {
+    if (kind !== "append" && kind !== "snapshotOffer") return false;
+    if (this.#pausedFor !== null || this.#isLogFull) return true;
+    if (kind === "append" || this.#unfitSnapshot === null) return false;
+    return this.#ticks - this.#unfitSnapshot.tick < REFETCH_TIMEOUTS * this.#limits.electionTicks;
   }
 
   #message(from: NodeId, message: unknown): boolean {
@@ -336,6 +386,7 @@ export class RaftConsensus implements Consensus {
     if (message.boot < (this.#published.get(from) ?? 0)) return true;
     this.#lost.delete(from);
     this.#calls.heard(from);
+    if (this.#hasNoRoomFor(message)) return true;
     this.#node.step(message);
     this.#schedulePump();
     return true;
@@ -360,6 +411,10 @@ export class RaftConsensus implements Consensus {
   callLeader(request: unknown, timeoutMs: number): Promise<unknown> {
     if (this.#leader === null || this.#leader === this.identity.memberId) return Promise.reject(errNoLeader());
     return this.#calls.call(this.#leader, request, timeoutMs);
+  }
+
+  callPeer(to: NodeId, request: unknown, timeoutMs: number): Promise<unknown> {
+    return this.#transport.call(to, request, timeoutMs);
   }
 
   // ---- reads
@@ -400,6 +455,7 @@ export class RaftConsensus implements Consensus {
   #handle(ready: Ready): void {
     if (ready.config) this.#setConfig(ready.config);
     for (const message of ready.send) this.#transport.send(message.to, message);
+    if (ready.entries.length > 0) this.#unfitSnapshot = null; // another leader still has the entries
     this.#writer.write(ready, this.#ticks);
     this.#apply(ready.apply);
     if (ready.soft) this.#leadershipChanged(ready.soft);
@@ -586,10 +642,11 @@ export class RaftConsensus implements Consensus {
     if (this.#node === null) return { leader: null, leading: false, term: 0, commit: 0, applied: 0, last: 0, problem: null };
     // Every response contains the term, and copying the full status with the progress of all peers would cost more than many responses.
     const { leader, role, term, commit, log, amnesiac } = this.#node.inspect();
-    const problem = amnesiac ? this.#amnesiaProblem() : this.#diskProblem();
+    const problem = amnesiac ? this.#amnesiaProblem() : this.#writeProblem();
     // A new leader does not know yet which of the entries in its log are committed.
     const accessIndex = Math.max(this.#servesFrom, this.#gate!.lastChange);
-    return { leader, leading: role === "leader", term, commit, applied: this.#applied, last: log.last, accessIndex, problem };
+    const isStalled = problem !== null && this.#isStalled;
+    return { leader, leading: role === "leader", term, commit, applied: this.#applied, last: log.last, accessIndex, problem, isStalled };
   }
 
   /** Describes for the operator why this member does not vote. */

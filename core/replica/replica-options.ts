@@ -5,13 +5,15 @@ import type { WatchLimits } from "../store/watch/watch-group.ts";
 import type { QueueMeters } from "../flow/queue-meter.ts";
 import type { AutoCompactionPolicy } from "./auto-compaction.ts";
 import type { Clock } from "./clock-port.ts";
-import type { Consensus } from "./consensus-port.ts";
+import type { Consensus, ConsensusPeers } from "./consensus-port.ts";
 import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
 import type { MemberFacts } from "./member-facts.ts";
 import type { MemberAttributes } from "./membership.ts";
 
 export interface ReplicaOptions {
   readonly consensus: Consensus;
+  /** Default: a shortage of disk space or memory on this member stops the writes of the whole store. */
+  readonly peers?: ConsensusPeers;
   readonly clock: Clock;
   /** Returns cryptographically secure random bytes. */
   readonly randomBytes: (count: number) => Uint8Array;

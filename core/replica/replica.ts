@@ -40,6 +40,7 @@ import type {
 } from "./member.ts";
 import { Membership } from "./membership.ts";
 import { Leadership } from "./leadership.ts";
+import { OwnShortage } from "./own-shortage.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { VersionMonitor } from "./version-monitor.ts";
@@ -68,6 +69,7 @@ export class Replica implements Member {
   readonly #access: AccessChecks;
   readonly #leadership: Leadership;
   readonly #proposals: Proposals;
+  readonly #shortage: OwnShortage;
   readonly #leaderRequests: LeaderRequests;
   readonly #versionMonitor: VersionMonitor;
   readonly #authLimit: AuthLimit;
@@ -116,6 +118,11 @@ export class Replica implements Member {
     this.#time = this.#createClockSync(options);
     this.#authLimit = new AuthLimit(store, options.authBytesMax);
     this.#proposals = this.#createProposals(options);
+    this.#shortage = new OwnShortage({
+      ...options,
+      keyspaces: () => this.#keyspaces.values(),
+      pendingProposals: () => this.#proposals.pending,
+    });
     this.#leaderRequests = new LeaderRequests({
       leadership: this.#leadership,
       handlerOf: (keyspace) => this.#handlerOf(keyspace),
@@ -195,6 +202,7 @@ export class Replica implements Member {
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       isCaughtUp: () => this.#appliedIndex >= Math.max(this.#inheritedIndex, this.#consensus.status().commit),
+      isHandingOver: () => this.#shortage.isHandingOver,
       admitAuth: (command) => this.#authLimit.admit(command),
       meter: options.meters?.heavy_writes,
       pause: options.pause,
@@ -249,6 +257,8 @@ export class Replica implements Member {
     return {
       ...options,
       cluster: this,
+      room: this.#shortage,
+      isRemoved: (id) => this.#consensus.raftStatus()?.config.removed.includes(id) === true,
       leaderRequests: this.#leaderRequests,
       foundedAt: () => this.#membership.foundedAt,
       leaseLimit: this.#leaseLimit,
@@ -432,11 +442,12 @@ export class Replica implements Member {
     return this.#proposals.propose(proposal, checkCredentials);
   }
 
-  /** Handles an unvalidated peer request. All but `facts` require this member to be the leader. */
+  /** Handles an unvalidated peer request. All but `facts` and `shortOf` require this member to be the leader. */
   async #handlePeerRequest(from: NodeId, call: unknown): Promise<unknown> {
     const { facts, propose, withLong, membership, time, holdHistory, namespace, ...rest } = (call ?? {}) as Record<string, unknown>;
-    const { proposeIf, leaseKeys, request, cancelRequest, checked } = rest;
+    const { proposeIf, leaseKeys, request, cancelRequest, checked, shortOf } = rest;
     if (facts !== undefined && this.#options.facts !== undefined) return this.#options.facts();
+    if (shortOf !== undefined) return this.#shortage.answer(from, call);
     if (!this.#leadership.leading) throw errNotLeader();
     if (typeof checked === "object" && checked !== null) this.#access.admit(checked as CheckedAt);
     if (time !== undefined) return this.#time.answer();
@@ -560,6 +571,10 @@ export class Replica implements Member {
     return this.#leadership.onLeaderless(listener);
   }
 
+  onStalled(listener: () => void): () => void {
+    return this.#leadership.onStalled(listener);
+  }
+
   // ---- leases
 
   keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number> {
@@ -598,6 +613,7 @@ export class Replica implements Member {
     const ticks = Math.floor(this.#tickRemainderMs / this.#options.tickMs);
     this.#tickRemainderMs -= ticks * this.#options.tickMs;
     if (ticks > 0) this.#consensus.tick(ticks);
+    this.#shortage.tick(now);
     this.#wake();
     this.#leadership.tick(now);
     this.#time.tick();
@@ -664,6 +680,7 @@ export class Replica implements Member {
       diskBytes: this.#options.diskBytes(),
       learner: this.isLearner,
       problems,
+      isStalled: status.isStalled === true,
       startedAt: this.#startedAt,
       leaderSince: this.#leadership.since,
       upgradeHoldEndsAt: this.#versionMonitor.holdEndsAt(),

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { errDiskFull } from "../errors.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { Consensus } from "./consensus-port.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
@@ -7,10 +8,11 @@ const ENTRIES_MAX = 100;
 const BYTES_MAX = 10_000;
 
 /** A taker whose last snapshot has just ended. @param tookMs how long that took */
-async function afterSnapshot(tookMs: number, { size = 0, bytesMax = BYTES_MAX, entriesMax = ENTRIES_MAX } = {}) {
+async function afterSnapshot(tookMs: number, { size = 0, bytesMax = BYTES_MAX, entriesMax = ENTRIES_MAX, fits = true } = {}) {
   let now = 0;
   const snapshot = async () => {
     now += tookMs;
+    if (!fits) throw errDiskFull("snapshot");
     return { size };
   };
   const taker = new SnapshotTaker({
@@ -24,7 +26,7 @@ async function afterSnapshot(tookMs: number, { size = 0, bytesMax = BYTES_MAX, e
     throwIfStopped: () => {},
     onTaken: () => {},
   });
-  await taker.take();
+  await taker.take().catch(() => {}); // one that does not fit fails
   return {
     isDueAfter: ({ entries = 0, bytes = 1, ms = 0 }): boolean => {
       for (let n = 0; n < entries; n++) taker.count({ index: 1, term: 1, kind: "data", data: new Uint8Array(bytes) });
@@ -38,6 +40,11 @@ describe("the next snapshot", () => {
   test("is due after the number of entries if the last one was quick", async () => {
     const { isDueAfter } = await afterSnapshot(200);
     expect([isDueAfter({ entries: ENTRIES_MAX - 1 }), isDueAfter({ entries: 1 })]).toEqual([false, true]);
+  });
+
+  test("waits five seconds after one that did not fit on the disk", async () => {
+    const { isDueAfter } = await afterSnapshot(0, { fits: false });
+    expect([isDueAfter({ entries: ENTRIES_MAX, ms: 4_999 }), isDueAfter({ ms: 1 })]).toEqual([false, true]);
   });
 
   test("waits four times as long as a slow one took", async () => {

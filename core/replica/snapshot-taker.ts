@@ -2,6 +2,7 @@
  * Takes snapshots of a member's state, after a number of entries or bytes of log, and exports them for backups. The state is frozen at once
  * and read in slices, so that the member continues to serve requests.
  */
+import { isReason } from "../errors.ts";
 import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
@@ -28,6 +29,9 @@ export interface SnapshotTakerOptions {
   readonly onTaken: (taken: { readonly index: Index; readonly bytes: number; readonly millis: number }) => void;
 }
 
+/** Time after a snapshot that did not fit on the disk. Each attempt uses up the remaining space for a moment. */
+const NO_SPACE_RETRY_MS = 5_000;
+
 /** Decides when snapshots are due, and takes them. */
 export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions;
@@ -37,6 +41,7 @@ export class SnapshotTaker {
   #snapshotBytes = 0;
   /** On the monotonic clock. */
   #backoffUntil = -Infinity;
+  #retryAt = -Infinity;
   #running: Promise<void> | null = null;
 
   constructor(options: SnapshotTakerOptions) {
@@ -59,7 +64,7 @@ export class SnapshotTaker {
   /** Whether enough entries or bytes were applied since the last snapshot. */
   get isDue(): boolean {
     const { entriesMax, bytesMax, clock } = this.#options;
-    if (entriesMax === Infinity) return false;
+    if (entriesMax === Infinity || clock.monotonicMs() < this.#retryAt) return false;
     const proportionalBytes = Math.max(LOG_PER_SNAPSHOT.BYTES_MIN, LOG_PER_SNAPSHOT.TIMES * this.#snapshotBytes);
     if (this.#bytes >= Math.min(bytesMax, proportionalBytes) || this.#entries >= entriesMax * SNAPSHOT_BACKOFF.ENTRIES_TIMES) return true;
     return this.#entries >= entriesMax && clock.monotonicMs() >= this.#backoffUntil;
@@ -97,6 +102,7 @@ export class SnapshotTaker {
     } catch (error) {
       this.#entries += entries;
       this.#bytes += bytes;
+      if (isReason(error, "noSpace")) this.#retryAt = clock.monotonicMs() + NO_SPACE_RETRY_MS;
       throw error;
     } finally {
       frozen.release();

@@ -23,6 +23,7 @@ function transferOf(sent: readonly Uint8Array[]): SnapshotTransfer {
     transport: { fetchSnapshot } as unknown as Transport,
     isOver: () => false,
     restore: async () => void done.push("restored"),
+    onNoSpace: () => {},
     onInstalled: (_, ok) => void done.push(ok ? "installed" : "given up"),
     onFailed: (error) => void done.push(String(error)),
     onNotice: (level) => void done.push(level),

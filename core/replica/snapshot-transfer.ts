@@ -3,7 +3,7 @@
  * latter also replace the state.
  */
 import { hexId } from "../bytes/hex-id.ts";
-import { QuorateError, errLeaderChanged, isQuorateError } from "../errors.ts";
+import { QuorateError, errLeaderChanged, isQuorateError, isReason } from "../errors.ts";
 import { InvariantError } from "../invariant.ts";
 import type { Ready } from "../raft/ready.ts";
 import type { NodeId, SnapshotMeta } from "../raft/types.ts";
@@ -19,6 +19,8 @@ export interface SnapshotTransferOptions {
   readonly restore: (meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
   /** Reports the end of an installation. `ok` is false if the snapshot could not be installed. */
   readonly onInstalled: (id: string, ok: boolean) => void;
+  /** Called before that if the snapshot does not fit on the disk. */
+  readonly onNoSpace: (meta: SnapshotMeta) => void;
   readonly onFailed: (error: unknown) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
@@ -66,6 +68,7 @@ export class SnapshotTransfer {
         await this.#write(meta, this.#chunksFrom(from, meta));
       } catch (error) {
         if (isOver()) return;
+        if (isReason(error, "noSpace")) this.#options.onNoSpace(meta);
         if (this.#wanted === meta.id) {
           onNotice("warn", "fetching a snapshot failed and will be retried", { from: hexId(from), error: String(error) });
         }

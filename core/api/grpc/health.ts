@@ -1,7 +1,7 @@
 /**
  * `grpc.health.v1.Health`: tells load balancers and gRPC probes whether this member serves requests. As in etcd, there is one service with
- * the name "". It is serving while the member knows a leader. An alarm does not change that, because clients behind a health-checking
- * balancer must be able to free space. (etcd 3.4 always reports serving.)
+ * the name "". It is serving while the member knows a leader and can apply writes. An alarm does not change that, because clients behind a
+ * health-checking balancer must be able to free space. (etcd 3.4 always reports serving.)
  * Source: https://github.com/grpc/grpc/blob/master/doc/health-checking.md.
  */
 import { QuorateError } from "../../errors.ts";
@@ -41,7 +41,8 @@ export interface HealthDeps {
 export function healthService({ member, every }: HealthDeps): Service {
   const statusOf = ({ service }: HealthCheckRequest): number => {
     if (service !== "") return SERVICE_UNKNOWN;
-    return member.status().leaderId !== "0" ? SERVING : NOT_SERVING;
+    const { leaderId, isStalled = false } = member.status();
+    return leaderId !== "0" && !isStalled ? SERVING : NOT_SERVING;
   };
   const check = (request: HealthCheckRequest): HealthCheckResponse => {
     const status = statusOf(request);

@@ -26,6 +26,8 @@ export interface KeyWatchOptions {
   /** Whether the client may still read what it watches. Users, roles and tokens can change in the meantime. */
   readonly isAllowed: () => boolean;
   readonly onRevoked?: OnRevoked | undefined;
+  /** See `Member.onStalled`. */
+  readonly onStalled?: (listener: () => void) => (() => void) | undefined;
   readonly path: Bytes;
   readonly recursive: boolean;
   readonly sinceIndex: number;
@@ -74,7 +76,11 @@ class WatchReply {
     this.#sink = sink;
     if (this.#hasEnded) return sink.end(); // permission was revoked before the stream opened
     this.#unsubscribe = this.#options.onRevoked?.(() => this.#end());
-    sink.onClose(() => this.#close());
+    const stopWaiting = this.#options.onStalled?.(() => this.#end());
+    sink.onClose(() => {
+      stopWaiting?.();
+      this.#close();
+    });
     this.#flush();
   }
 

@@ -8,6 +8,7 @@
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { readOf } from "../../recipes/requests.ts";
+import { errStalled } from "../../replica/leadership.ts";
 import type { Member } from "../../replica/member.ts";
 import type { V2Result } from "../../store/v2-tree/v2-command.ts";
 import { LongListing } from "../../store/v2-tree/v2-listing.ts";
@@ -201,6 +202,7 @@ export class KeysHandler {
     const denial = this.#denial(keyRequest.path, keyRequest.recursive);
     if (denial !== undefined) return denial;
     try {
+      if (this.#member.status().isStalled === true) throw errStalled();
       const { path, recursive, waitIndex, stream } = keyRequest;
       const { auth } = this.#member.store;
       const wasEnabled = auth.enabled;
@@ -208,7 +210,9 @@ export class KeysHandler {
         // A watch opened before authentication was enabled has no authenticated user.
         this.#isRestricted ? this.#denial(path, recursive) === undefined : wasEnabled || !auth.enabled;
       const { onRevoked } = this.#member;
-      const body = watchBody({ tree, isAllowed, onRevoked, path, recursive, sinceIndex: waitIndex, stream }, this.#host, this.#unsent);
+      const onStalled = (listener: () => void) => this.#member.onStalled?.(listener);
+      const options = { tree, isAllowed, onRevoked, onStalled, path, recursive, sinceIndex: waitIndex, stream };
+      const body = watchBody(options, this.#host, this.#unsent);
       return { status: 200, headers: this.#headers(tree.index), body };
     } catch (error) {
       return refusalReply(error, this.#clusterId);

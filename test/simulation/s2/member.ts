@@ -247,6 +247,7 @@ export class Member {
     });
     const replica: Replica = new Replica({
       consensus,
+      peers: raft,
       clock: { wallMs: () => this.wallMs(), monotonicMs: () => this.monotonicMs() },
       randomBytes: (count) => Uint8Array.from({ length: count }, () => this.#rng.int(0, 255)),
       pause: () => life.sleep(0.1),

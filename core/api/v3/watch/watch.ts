@@ -3,6 +3,7 @@
  * of commands are sent with one write per stream, and encoded once for all of them.
  */
 import { errInvalidAuthToken, errNotForLearner } from "../../../errors.ts";
+import { errStalled } from "../../../replica/leadership.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import { SecretFilter } from "../../auth/secret-filter.ts";
@@ -74,9 +75,10 @@ export class WatchService {
     this.#endProgress = null;
   }
 
-  /** @throws QuorateError notForLearner */
+  /** @throws QuorateError notForLearner; noLeader if the member is stalled */
   checkServed(): void {
     if (this.#deps.member.isLearner) throw errNotForLearner();
+    if (this.#deps.member.status().isStalled === true) throw errStalled();
   }
 
   /** Opens a stream that answers requests until its sink is closed. */
@@ -102,8 +104,10 @@ export class WatchService {
       stream.send(ROUND_BYTES_MAX); // cancels the watches, with the reason
       stream.fail(errInvalidAuthToken());
     });
+    const stopWaiting = member.onStalled?.(() => stream.fail(errStalled()));
     sink.onClose(() => {
       unsubscribe?.();
+      stopWaiting?.();
       this.#streams.delete(stream);
       if (this.#streams.size === 0) this.stop();
       stream.close();
