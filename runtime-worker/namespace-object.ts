@@ -27,8 +27,9 @@ import { WakeUpRequest } from "./wake-ups.ts";
 import type { AuditedOperation } from "./administered.ts";
 
 const CLOSED =
-  "this store has no users yet, so it answers only its owner: set the secret ADMIN_TOKEN, send it as a bearer token, and create users; " +
-  'or set OPEN to "true" to let everybody read and write';
+  "this store has no users yet, or authentication is not enabled, so it answers only its owner, who sends the secret ADMIN_TOKEN as a " +
+  'bearer token. To admit scoped tokens and users, run "quorate user add root --no-password" and "quorate auth enable" with ' +
+  '--token ADMIN_TOKEN. Setting OPEN to "true" would let everybody read and write';
 /** Throttles warnings, since an object restarts on every wake-up. */
 const WARN_MS = 3_600_000;
 let warnedAt = -Infinity;
@@ -36,7 +37,7 @@ let warnedAt = -Infinity;
 function warnOfOpenStore(namespace: string | null): void {
   if (Date.now() - warnedAt < WARN_MS) return;
   warnedAt = Date.now();
-  log("warn", 'everybody can read and write this store: create users, or set OPEN to "true" if that is wanted', { namespace });
+  log("warn", 'everybody can read and write this store: enable authentication, or set OPEN to "true" if that is wanted', { namespace });
 }
 
 /** Time for the response to be sent before the instance is stopped. */

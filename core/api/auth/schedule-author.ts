@@ -13,7 +13,7 @@ import { isTargetKey } from "../../recipes/push/target-keys.ts";
 import { PRIORITY_DEFAULT, queueKey, visiblePrefix } from "../../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import { objectIn } from "../../recipes/stored.ts";
-import type { AuthView } from "../../store/auth/auth-store.ts";
+import { type AuthView, ROOT } from "../../store/auth/auth-store.ts";
 import { touchCommand } from "../../store/auth/touched-keys.ts";
 import type { CommandBody, KeyRange, Operation } from "../../store/command.ts";
 import { isAdministrator } from "./before-proposing.ts";
@@ -26,7 +26,9 @@ export const SCHEDULES: KeyRange = keysUnder(PREFIX);
 
 /** The author of a target or a subscription that this caller writes. */
 export function authorOf({ user, scope, tokenId, derivation }: Caller, auth: AuthView): Author {
-  const by = (auth.enabled && user) || undefined;
+  // Root is known even before authentication is enabled, as the owner of a hosted store is. Its declarations must outlast that step.
+  const isKnown = auth.enabled || user === ROOT;
+  const by = (isKnown && user) || undefined;
   if (scope === undefined) return { by };
   const token = tokenId === undefined ? {} : { id: tokenId, kid: auth.tokenKey?.id, derivation };
   return { by, token: { allow: scope.entries, ...token } };
