@@ -23,6 +23,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, Commands>> = {
     },
   },
   "Jobs and queues": {
+    jobs: { onCluster: true, summary: "pause and resume all jobs of a store", load: () => import("./commands/recipes/jobs.ts") },
     queue: { onCluster: true, summary: "send, receive and count messages of a queue", load: () => import("./commands/recipes/queue.ts") },
     target: {
       onCluster: true,

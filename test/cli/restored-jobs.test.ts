@@ -80,7 +80,7 @@ async function restoreCluster(...flags: readonly string[]) {
 
 test("a namespace under another name is paused", async () => {
   const { code, stderr } = await quorate("namespace", "restore", "copy", file, "--from", "orders", "--endpoints", original.url);
-  expect([code, stderr]).toEqual([0, expect.stringContaining("quorate del /quorate/restore/paused --endpoints URL/ns/copy")]);
+  expect([code, stderr]).toEqual([0, expect.stringContaining("quorate jobs resume --endpoints URL/ns/copy")]);
   await expectPausedUntilResumed(await signIn(original.url, "copy"));
 }, 60_000);
 

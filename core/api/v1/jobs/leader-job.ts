@@ -67,7 +67,7 @@ export abstract class LeaderJob {
     return (more || !kvs.every((kv) => this.isIdle(kv))) && !this.isPaused;
   }
 
-  /** Whether the job must not run, because the store is a restored copy. */
+  /** Whether the job must not run, because all jobs of the store are paused. */
   protected get isPaused(): boolean {
     return areJobsPaused(this.#services.member.store);
   }

@@ -1,7 +1,7 @@
 /**
  * The keys that a restore leaves for the jobs of a store.
  *
- *     /quorate/restore/paused     exists while the store is a copy, whose jobs must not repeat the work of the original
+ *     /quorate/restore/paused     exists while jobs are paused, so that a copy and its original do not both run them
  *     /quorate/restore/revision   the revision after which the original may have used the same message numbers
  */
 import { ascii } from "../../../bytes/bytes.ts";
@@ -12,9 +12,9 @@ export const RESTORE_PREFIX = ascii("/quorate/restore/");
 export const PAUSED_KEY = ascii(`${RESTORE_PREFIX}paused`);
 export const RESTORED_REVISION_KEY = ascii(`${RESTORE_PREFIX}revision`);
 
-export const RESUME_COMMAND = `quorate del ${PAUSED_KEY}`;
+export const RESUME_COMMAND = "quorate jobs resume";
 
-const PAUSED = `this store is a restored copy or a mirror, so its push targets, schedules, subscriptions and health checks are paused. To resume them, run at its endpoint: ${RESUME_COMMAND}`;
+const PAUSED = `this store is a restored copy, a mirror, or was paused by a command, so its push targets, schedules, subscriptions and health checks are paused. To resume them, run at its endpoint: ${RESUME_COMMAND}`;
 
 /** Every job asks before each piece of work, so the key is read once per revision. */
 const lastRead = new WeakMap<StoreView, { readonly revision: number; readonly isPaused: boolean }>();

@@ -6,7 +6,6 @@ import { type Command, Option } from "commander";
 import { SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
 import { GENERATIONS_PREFIX } from "../../../../core/api/auth/token-generations.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
-import { PAUSED_KEY } from "../../../../core/api/v1/jobs/restore-keys.ts";
 import { destinationIn } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
@@ -194,7 +193,7 @@ function scanSource(source: Source, flags: ImportFlags): { readonly count: numbe
   if (destinations.size > 0) {
     printError(
       `The imported push targets and health checks will call: ${[...destinations].toSorted().join(", ")}. ` +
-        `To pause all jobs of the store, run at its endpoint: quorate put ${PAUSED_KEY} true`,
+        "To pause all jobs of the store, run at its endpoint: quorate jobs pause",
     );
   }
   const { users } = source;

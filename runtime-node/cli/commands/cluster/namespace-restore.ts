@@ -36,11 +36,13 @@ import { Progress } from "../../output/progress.ts";
 import { addressedStore, inNamespace } from "../../whole-cluster.ts";
 import type { Cluster } from "../../connection/cluster.ts";
 import { noteCreatedNamespace } from "../../connection/created-namespaces.ts";
+import { checkIsApp, secureNamespace } from "../auth/app-setup.ts";
 
 interface RestoreFlags extends SourceOptions {
   readonly from?: string;
   readonly overwrite?: boolean;
   readonly drill?: boolean;
+  readonly app?: boolean;
   readonly dryRun?: boolean;
   readonly allowLowerRevision?: boolean;
   readonly toFile?: string;
@@ -61,6 +63,7 @@ export function restoreCommand(): Command {
   command.option("--from <NAME>", "namespace of the backup to read (default: the same name)");
   command.option("--overwrite", "change and delete the keys that were written since the backup");
   command.option("--drill", "pause its schedules, subscriptions, push targets and health checks, as under another name");
+  command.option("--app", 'make the namespace an app, so that "quorate app create" can issue its credentials');
   command.option("--dry-run", "print how many keys would change");
   command.option("--allow-lower-revision", "also restore into a namespace with a lower revision than the backup");
   command.option("--to-file <FILE>", "write a backup of only this namespace, and change no store");
@@ -71,6 +74,7 @@ the backup are added; existing users keep their passwords, and revoked tokens st
 turned on. The restore is not atomic: stop the namespace's clients first, and run the command again if it is interrupted.`);
   return onCluster<RestoreFlags>(command, async ({ cluster, print }, [name, backup], flags) => {
     checkName(name!, cluster);
+    if (flags.app === true && name === DEFAULT_NAMESPACE) throw new CommandError("the default store cannot be an app", EXIT.usage);
     const [{ withPlainBackup }, { withSavedState }] = await Promise.all([
       import("../../../backup/backup-source.ts"),
       import("../../../snapshot/open-saved.ts"),
@@ -116,6 +120,7 @@ async function restore(restoring: Restore): Promise<void> {
   }
   const status = before === "absent" ? await create(restoring) : before;
   if (before === "absent") noteCreatedNamespace(name);
+  if (flags.app === true) await prepareApp(restoring, status);
   const plan = await planRestore(target, saved).catch((error: unknown) => {
     const isRefused = isQuorateError(error) && (error.code === "unauthenticated" || error.reason === "authFailed");
     if (!isRefused || typeof status === "string" || !status.authEnabled) throw error;
@@ -146,6 +151,13 @@ async function restore(restoring: Restore): Promise<void> {
     throw error;
   }
   print.write(`${name} is restored to ${backup}: ${counts}\n`);
+}
+
+/** Comes before the keys and users, because a namespace that has either cannot become an app. @throws CommandError */
+async function prepareApp({ target, flags }: Restore, status: NamespaceStatus | "unknown"): Promise<void> {
+  if (status === "unknown") throw new CommandError("--app needs an administrator of the default store. Nothing was written");
+  await checkIsApp(target, status);
+  if (!status.authEnabled && flags.dryRun !== true) await secureNamespace(target);
 }
 
 function printJobs(name: string, jobs: RestoredJobs): void {
