@@ -77,10 +77,15 @@ function connectionIn(env: Variables | undefined, options: ConnectOptions): Conn
   if (address) return { ...address, ...options };
   // Builds and tests import modules without running them. Any other program should fail at its start.
   if (isBuilding() || (testEnv() && variables === processEnv)) return { url: "http://unset.invalid", fetch: refuseRequest };
-  throw errNoAddress();
+  const lacksBindings = env === undefined && "WebSocketPair" in globalThis;
+  throw errNoAddress(lacksBindings ? WORKER_ADVICE : undefined);
 }
 
-const errNoAddress = (): QuorateError => errBadField("QUORATE_URL", `QUORATE_URL must be the address of the store${adviceForTests()}`);
+/** Appended to the error of `fromEnv()` in a Worker. */
+export const WORKER_ADVICE = ". In a Worker, pass its bindings: call fromContext(c) or fromEnv(env)";
+
+const errNoAddress = (advice = adviceForTests()): QuorateError =>
+  errBadField("QUORATE_URL", `QUORATE_URL must be the address of the store${advice}`);
 
 async function refuseRequest(): Promise<never> {
   await stopPrerendering();

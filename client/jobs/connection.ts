@@ -3,7 +3,7 @@ import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errBadField, isReason } from "../../core/errors.ts";
 import { FullClient } from "../full-client.ts";
-import { hasOwnStore } from "../env.ts";
+import { WORKER_ADVICE, hasOwnStore } from "../env.ts";
 import { platformHmac } from "../push/hmac.ts";
 import { adviceForTests, testEnv } from "../test-env.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
@@ -89,7 +89,10 @@ export class JobsConnection {
       return this.#connect(env);
     } catch (error) {
       if (env !== undefined || !isReason(error, "badField") || error.details["field"] !== "QUORATE_URL") throw error;
-      throw errBadField("QUORATE_URL", `${error.message}. In a Worker with its own store, call jobs.configure({ env }) first`);
+      throw errBadField(
+        "QUORATE_URL",
+        `${error.message.replace(WORKER_ADVICE, "")}. In a Worker with its own store, call jobs.configure({ env }) first`,
+      );
     }
   }
 

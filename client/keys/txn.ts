@@ -36,8 +36,8 @@ type AnyKey = string | TypedKey<never>;
 
 /** Options for a key that a transaction writes. */
 export interface TxnPutOptions {
-  /** Lease to attach the key to. Cannot be combined with `ttl`. */
-  readonly lease?: LeaseId | undefined;
+  /** Lease or session to attach the key to. Cannot be combined with `ttl`. */
+  readonly lease?: LeaseId | { readonly id: LeaseId } | undefined;
   /**
    * Delete the key after this time, at least 1 s. The key gets a lease of its own. Fails with `tooManyLeases` beyond 90% of the store's
    * lease limit: about 118,000 keys with 512 MB of memory.
@@ -140,7 +140,8 @@ export class TxnBranch {
     value: NoInfer<IfGiven<Given, string, Data, In>>,
     options?: TxnPutOptions,
   ): this;
-  put(key: AnyKey, value: unknown, { lease, ttl, keepLease, ...ignored }: TxnPutOptions = {}): this {
+  put(key: AnyKey, value: unknown, { lease: given, ttl, keepLease, ...ignored }: TxnPutOptions = {}): this {
+    const lease = leaseIdOf(given);
     warnIgnored("txn.put", ignored);
     const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
     if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease, keepLease));
@@ -158,10 +159,10 @@ export class TxnBranch {
   }
 
   /** Writes a new key: `prefix`, and the revision in 20 digits. Such keys sort in the order of writing. */
-  append(prefix: string, value: Data, options: { readonly suffix?: string; readonly lease?: LeaseId } = {}): this {
+  append(prefix: string, value: Data, options: { readonly suffix?: string; readonly lease?: TxnPutOptions["lease"] } = {}): this {
     const { suffix, lease, ...ignored } = options;
     warnIgnored("txn.append", ignored);
-    return this.#add(appendOp(utf8Encode(prefix), utf8Encode(suffix ?? ""), dataOf(value), lease));
+    return this.#add(appendOp(utf8Encode(prefix), utf8Encode(suffix ?? ""), dataOf(value), leaseIdOf(lease)));
   }
 
   /** Deletes a key. */
@@ -356,6 +357,13 @@ function placeholder(deferred: Deferred): Operation {
 
 function keyOf(key: AnyKey): Bytes {
   return utf8Encode(typeof key === "object" ? key.key : key);
+}
+
+/** Converts the `lease` of a put. @throws QuorateError `badField` for another object, which must not pass as no lease */
+function leaseIdOf(lease: TxnPutOptions["lease"]): LeaseId | undefined {
+  if (typeof lease !== "object" || lease === null) return lease;
+  if (lease.id === undefined) throw errBadField("lease", "lease must be a session or the ID of a lease, such as hold.session");
+  return lease.id;
 }
 
 /** Converts the `ttl` of a put. @throws QuorateError `badField` */

@@ -1,12 +1,15 @@
 /** Takes over holds of other processes, with one request each. See core/recipes/session/hold.ts. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { errSessionLost, isReason } from "../../core/errors.ts";
+import { errBadField, errSessionLost, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { Hold, type HoldJson, type WaitQueueEntry, guardOf, resumeEntry } from "../../core/recipes/session/hold.ts";
 import { Session, checkLease } from "../../core/recipes/session/session.ts";
 import { operationStore } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { revokeWithMethod } from "./revoke-with.ts";
+
+const NOT_A_HOLD =
+  "resume needs the object of hold.toJSON(): pass JSON text through JSON.parse, and the ID of a lease to resumeLock or resumeSession";
 
 /** Takes over a hold from another process, and renews it. @throws QuorateError `sessionLost` */
 export async function resumeHold(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<Hold> {
@@ -15,6 +18,7 @@ export async function resumeHold(context: RecipeContext, hold: HoldJson, signal?
 
 /** Takes over the wait-queue entry of a hold. @throws QuorateError `sessionLost` */
 export async function takeOver(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<WaitQueueEntry> {
+  if (typeof (hold as Partial<HoldJson> | undefined)?.key !== "string") throw errBadField("hold", NOT_A_HOLD);
   const store = operationStore(context);
   if (store === undefined) return resumeEntry(context, hold, signal);
   const { lease, created, beside } = hold;

@@ -19,7 +19,7 @@ const lookup = dereference(schema);
 const verdicts = [];
 for (const instance of instances) {
   const { valid, errors } = validate(instance, narrowed(instance), draft, lookup);
-  verdicts.push(valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema"));
+  verdicts.push(valid ? null : errors.at(-1));
   if (!valid) break;
 }
 parentPort.postMessage({ verdicts });

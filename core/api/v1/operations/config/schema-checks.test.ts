@@ -11,3 +11,12 @@ test.each([
   const schema = { properties: { setting: { type: "string", format } } };
   expect(await withSchemaCheck(undefined, (check) => check(schema, "setting", value))).toBeNull();
 });
+
+test.each([
+  ["colur", "red", "the schema does not allow this setting: use one of color, db, or add it to the schema"],
+  ["db", { höst: "a" }, "the schema does not allow the field höst: correct its name, or remove it"],
+])("a misspelt name in %s is explained", async (key, value, problem) => {
+  const db = { properties: { host: {} }, additionalProperties: false };
+  const schema = { properties: { color: {}, db, retired: false }, additionalProperties: false };
+  expect(await withSchemaCheck(undefined, (check) => check(schema, key, value))).toBe(problem);
+});

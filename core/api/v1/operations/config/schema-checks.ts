@@ -2,7 +2,7 @@
  * Validates configuration values against their JSON Schema. A schema can be invalid, infinitely recursive, or very slow. Most checks finish
  * quickly; a slow one is aborted and rerun in another thread.
  */
-import { type Schema, dereference, validate as validateInstance } from "@cfworker/json-schema";
+import { type OutputUnit, type Schema, dereference, validate as validateInstance } from "@cfworker/json-schema";
 import { errSchemaFailed } from "../../../../errors.ts";
 import type { BatchedSchemaCheck, SchemaCheck } from "../../../../recipes/config/config.ts";
 
@@ -12,6 +12,8 @@ const OFF_THREAD_MS = 500;
 /** Added for each value of a publication. */
 const OFF_THREAD_MS_PER_VALUE = 2;
 const DRAFT = "2020-12";
+/** Names of settings that an error lists. */
+const LISTED_MAX = 20;
 
 /** The arguments of the validator. */
 export interface Validation {
@@ -22,7 +24,10 @@ export interface Validation {
 }
 
 /** The validator's last error; null if the value is valid. */
-export type Verdict = string | null;
+export type Verdict = Pick<OutputUnit, "keyword" | "instanceLocation" | "error"> | null;
+
+/** What is wrong with the value of each key; null if nothing is. */
+type Problems = Map<string, string | null>;
 
 /** Provided by hosts that can interrupt a computation. */
 export interface SchemaHost {
@@ -45,12 +50,12 @@ export class TooSlow extends Error {
  */
 export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (check: SchemaCheck) => T | Promise<T>): Promise<T> {
   /** By the text of the schema, and by key. */
-  const verdicts = new Map<string, Map<string, Verdict>>();
-  let last: { readonly schema: unknown; readonly known: Map<string, Verdict> } | undefined;
-  const knownFor = (schema: unknown): Map<string, Verdict> => {
+  const verdicts = new Map<string, Problems>();
+  let last: { readonly schema: unknown; readonly known: Problems } | undefined;
+  const knownFor = (schema: unknown): Problems => {
     if (last !== undefined && last.schema === schema) return last.known;
     const text = JSON.stringify(schema);
-    last = { schema, known: verdicts.get(text) ?? new Map<string, Verdict>() };
+    last = { schema, known: verdicts.get(text) ?? new Map<string, string | null>() };
     verdicts.set(text, last.known);
     return last.known;
   };
@@ -65,7 +70,8 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
       // Keys are checked one at a time, so `required`, which is about the whole object, does not apply.
       const { required: _, ...rest } = schema as Schema;
       const validation = { schema: rest, draft: DRAFT, instances: unchecked.map(([key, value]) => ({ [key]: value })) } as const;
-      const record = (found: readonly Verdict[]): void => found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict));
+      const record = (found: readonly Verdict[]): void =>
+        found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict && problemOf(verdict, rest)));
       try {
         record(run(() => validate(validation)));
       } catch (error) {
@@ -97,10 +103,21 @@ function validate({ schema, draft, instances }: Validation): Verdict[] {
   const verdicts: Verdict[] = [];
   for (const instance of instances) {
     const { valid, errors } = validateInstance(instance, narrowed(schema, instance), draft, lookup);
-    verdicts.push(valid ? null : (errors.at(-1)?.error ?? "the value does not match the schema"));
+    verdicts.push(valid ? null : errors.at(-1)!);
     if (!valid) break;
   }
   return verdicts;
+}
+
+/** The validator has no useful text for a name that the schema forbids, as with `additionalProperties: false`. */
+function problemOf({ keyword, instanceLocation, error }: NonNullable<Verdict>, { properties }: Schema): string {
+  if (keyword !== "false") return error;
+  const [, , ...within] = instanceLocation.split("/");
+  if (within.length > 0) return `the schema does not allow the field ${decodeURI(within.join("/"))}: correct its name, or remove it`;
+  const names = Object.keys(properties ?? {}).filter((name) => properties![name] !== false);
+  const listed = names.length > LISTED_MAX ? [...names.slice(0, LISTED_MAX), "…"] : names;
+  const choice = names.length === 0 ? "" : `use one of ${listed.join(", ")}, or `;
+  return `the schema does not allow this setting: ${choice}add it to the schema`;
 }
 
 /** The schema without the properties of other keys, all of which the validator would visit. References still lead to the whole schema. */
