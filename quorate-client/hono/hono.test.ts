@@ -3,6 +3,7 @@ import { Hono } from "hono";
 import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Config, text } from "../../client/client.ts";
+import { QuorateError } from "../../core/errors.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../testing/test-store.ts";
 import { config } from "./config.ts";
@@ -115,6 +116,22 @@ describe("idempotent", () => {
     const app = new Hono().post("/pay", idempotent(client.q), () => answers.shift()!);
     const replies = [await store.run(pay(app, "a")), await store.run(pay(app, "a")), await store.run(pay(app, "a"))];
     expect(replies.map(({ status }) => status)).toEqual([503, 500, 500]);
+  });
+
+  test.each([
+    ["had no effect runs the handler again", "unreachable", [201, 2], "ok"],
+    ["may have had one says so, and does not run it again", "timeout", [500, 1], "may or may not have been carried out"],
+  ] as const)("a retry after a 503 from a write that %s", async (_, reason, expected, message) => {
+    const app = new Hono().onError((_error, c) => c.body(null, 503));
+    app.post("/pay", idempotent(client.q), (c) => {
+      if (runs.push("") === 1) throw new QuorateError("unavailable", reason, "the store is away");
+      return c.text("ok", 201);
+    });
+    expect((await store.run(pay(app, "a"))).status).toBe(503);
+    await store.advance(3_600_000);
+    const retry = await store.run(pay(app, "a"));
+    expect([retry.status, runs.length]).toEqual(expected);
+    expect(await retry.text()).toContain(message);
   });
 
   test("lets requests without a key through, unless it is required", async () => {

@@ -12,6 +12,7 @@ import type { Duration } from "../../client/client.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
+import { mayHaveSucceeded } from "../../core/recipes/retry.ts";
 import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
@@ -48,7 +49,7 @@ export interface IdempotentOptions extends ReachOptions {
    * the `Authorization` header, a retry with other cookies or credentials is rejected with 422, and `Set-Cookie` is not replayed.
    */
   owner?: ((c: Context) => string | undefined | Promise<string | undefined>) | undefined;
-  /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except errors with `Retry-After`. */
+  /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except 503 and errors with `Retry-After`. */
   shouldStore?: ((response: Response) => boolean | Promise<boolean>) | undefined;
   /** @deprecated Use `shouldStore`. */
   keeps?: ((response: Response) => boolean) | undefined;
@@ -61,6 +62,13 @@ export interface IdempotentOptions extends ReachOptions {
  * because a request whose response is lost in a frozen function would run again.
  */
 const SAVE_MS = 10_000;
+
+/** Stored instead of a 503, which would invite retries long after the outage. */
+const UNKNOWN_OUTCOME: StoredResponse = {
+  status: 500,
+  headers: [["content-type", "text/plain"]],
+  body: /* @__PURE__ */ btoa("the first request with this Idempotency-Key met an outage, and may or may not have been carried out\n"),
+};
 
 const OPTIONS = [...REACH_OPTIONS, "retention", "keep", "ttl", "required", "owner", "shouldStore", "keeps", "prefix"] as const;
 
@@ -111,15 +119,17 @@ export function idempotent(client: ClientSource, options: IdempotentOptions = {}
       return replay({ ...response, headers: response.headers.filter(isReplayed) });
     }
     q.host.background(record.keepAlive());
+    const saveMs = q.host.carriesOn ? storeTimeoutMs(options) : timeoutOption(options, SAVE_MS);
     try {
       await next();
+      const isUnknown = shouldStore === isFinal && hasUnknownOutcome(c);
+      if (isUnknown) return void (await atMost(q, saveMs, record.save(UNKNOWN_OUTCOME)));
       if (!(await shouldStore(c.res))) return void (await atMost(q, storeTimeoutMs(options), record.release()));
     } catch (error) {
       record.abandon();
       throw error;
     }
     const head = { status: c.res.status, headers: [...c.res.headers].filter(isReplayed) };
-    const saveMs = q.host.carriesOn ? storeTimeoutMs(options) : timeoutOption(options, SAVE_MS);
     await recordResponse(c, q, (body) => atMost(q, saveMs, record.save({ ...head, body })));
   };
 }
@@ -188,7 +198,13 @@ function replay({ status, headers, body }: StoredResponse): Response {
 
 /** On a success or a redirect, such as 202, `Retry-After` says when to fetch the result. */
 function isFinal({ status, headers }: Response): boolean {
-  return status < 400 || !headers.has("retry-after");
+  return status < 400 || (status !== 503 && !headers.has("retry-after"));
+}
+
+/** Whether a 503 is due to a write that may have been applied. Running the handler again could repeat it, unless the app asks for that. */
+function hasUnknownOutcome({ res, error }: Context): boolean {
+  const isOutage = res.status === 503 && !res.headers.has("retry-after");
+  return isOutage && mayHaveSucceeded(error);
 }
 
 function authorization(c: Context): string {
