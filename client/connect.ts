@@ -19,6 +19,7 @@ import { processBatches } from "./transport/process-batches.ts";
 import { hostDefer } from "./transport/request-context.ts";
 import { socketBody } from "./transport/socket-body.ts";
 import { storeClock } from "./transport/store-clock.ts";
+import { explainLateRenewal } from "./transport/worker-limits.ts";
 import { Txn } from "./keys/txn.ts";
 import { type Codec, text } from "./keys/values.ts";
 import { v1Wire } from "./wire/v1.ts";
@@ -125,6 +126,7 @@ export function openStore(
     warn: warnOnce,
     log,
     connection: known.status,
+    explainLateRenewal,
     stopPrerendering,
     markDynamic,
     fetchFor: place.fetchFor,

@@ -116,6 +116,7 @@ export type ErrorReason =
   | "tooManyLeases"
   | "tooManyOps"
   | "tooManyRequests"
+  | "tooManySubrequests"
   | "tooManyUsers"
   | "tooManyWatches"
   | "unauthenticated"

@@ -248,7 +248,7 @@ async function untilGranted<Held extends Hold>(
   const longestMs = (): number => {
     if (triesFirst && !ticket) return 0;
     const server = operationStore(context);
-    if (!server?.mayBeBalanced?.()) return Infinity;
+    if (!server?.needsShortPolls?.()) return Infinity;
     return Math.max(BALANCED_POLL_MS, (server.load?.acquisitions ?? 0) * POLL_MS_PER_WAITER);
   };
   const granted = await poll(context, { untilMs, signal, longestMs }, request);

@@ -1,10 +1,11 @@
 /** A message in flight. Its visibility timeout can be extended until it is acknowledged or rejected, which happens only once. */
-import { type QuorateError, errReceiptExpired, isReason } from "../../core/errors.ts";
+import { QuorateError, errReceiptExpired, isQuorateError, isReason } from "../../core/errors.ts";
 import type { TxnRequest } from "../../core/store/command.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type RejectOptions, acknowledgedBy } from "../../core/recipes/queues/queue-flight.ts";
 import type { Message } from "../../core/recipes/queues/queue-take.ts";
 import { withUnknownOutcome } from "../../core/recipes/retry.ts";
+import { whyNotRenewed } from "../../core/recipes/session/late-renewal.ts";
 import { abortQuietly } from "../../core/recipes/when-aborted.ts";
 import { acknowledge, extendMessage, rejectMessage } from "./queue-operations.ts";
 
@@ -28,6 +29,8 @@ export class Delivery {
   #validUntil: number;
   /** When the current receipt was first sent to be extended. A retry may get the result of that request. */
   #extendingSince: number | undefined;
+  /** Why the latest automatic extension has failed. */
+  #failure: QuorateError | undefined;
   /** Serializes changes of the receipt, because an acknowledgement needs the latest one. */
   #moving: Promise<unknown> = Promise.resolve();
 
@@ -109,7 +112,7 @@ export class Delivery {
     await this.#move(async () => {
       const sentMs = (this.#extendingSince ??= this.#context.host.monotonicMs());
       this.#receipt = await extendMessage(this.#context, this.#name, this.#receipt, visibilityMs, options);
-      this.#extendingSince = undefined;
+      this.#extendingSince = this.#failure = undefined;
       this.#validUntil = sentMs + visibilityMs * (1 - MARGIN_FRACTION);
     });
   }
@@ -133,6 +136,7 @@ export class Delivery {
       } catch (error) {
         if (this.isOver) return;
         if (isReason(error, "receiptExpired")) return this.#lose(error);
+        if (isQuorateError(error)) this.#failure = error;
         delayMs = RETRY_MS;
       }
     }
@@ -143,9 +147,15 @@ export class Delivery {
     const { host } = this.#context;
     while (!this.isOver) {
       const leftMs = this.#validUntil - host.monotonicMs();
-      if (leftMs <= 0) return this.#lose(errReceiptExpired());
+      if (leftMs <= 0) return this.#lose(this.#errExpired());
       await host.sleep(leftMs, this.#over.signal).catch(() => {});
     }
+  }
+
+  #errExpired(): QuorateError {
+    const error = errReceiptExpired();
+    const cause = whyNotRenewed(this.#context.host, "visibility", this.#failure);
+    return cause === undefined ? error : new QuorateError(error.code, error.reason, `the receipt was not extended in time: ${cause}`);
   }
 
   /** Stops extending the visibility timeout. Unless acknowledged, the message is redelivered when that expires. */

@@ -5,15 +5,19 @@
  * overdue, the member is probed with a quorum read. It is suspended only if it does not respond while another member does. Only a
  * successful background probe lifts the suspension, so that no call is delayed by testing it.
  *
+ * A wait needs no probes while it receives heartbeats. On Workers, each probe would use up a subrequest.
+ *
  * Calls share timestamps but no promises: in a Worker, a promise never settles once the request that created it has ended.
  */
-import { type QuorateError, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
+import { type QuorateError, errConnectionLost, isQuorateError } from "../../core/errors.ts";
 import { isAggregateError } from "../../core/is-error.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isTimeout, within } from "../../core/recipes/scope.ts";
+import { HEARTBEAT_OVERDUE_MS } from "./early-headers.ts";
 import type { Endpoint } from "./endpoints.ts";
 import type { KnownStore } from "./known-stores.ts";
 import type { Call } from "../wire/wire.ts";
+import { errTimedOut } from "./worker-limits.ts";
 
 /** Time until a response is overdue, and the minimum wait for a probe. Short enough to renew a 2 s lease at another member. */
 export const OVERDUE_MS = 200;
@@ -29,13 +33,18 @@ export type Probe = (endpoint: Endpoint, signal: AbortSignal) => Promise<unknown
 
 type Timing = Pick<Call<unknown>, "waitMs" | "checkMs">;
 
+/** When a request has last received a heartbeat, on the monotonic clock; -Infinity if it has not. */
+export interface Heartbeat {
+  atMs: number;
+}
+
 /** The health checks of one client. Their results belong to all clients of the store. */
 export interface HealthChecks {
   /**
    * Resolves when another member is known to serve and this one does not.
    * @param signal fires when the request is over @throws the signal's reason
    */
-  untilUnresponsive(endpoint: Endpoint, call: Timing, signal: AbortSignal): Promise<void>;
+  untilUnresponsive(endpoint: Endpoint, call: Timing, heartbeat: Heartbeat, signal: AbortSignal): Promise<void>;
   /** Checks a member in the background after a cancelled request. A caller with a short timeout never has an overdue response. */
   cancelled(endpoint: Endpoint, call: Timing): void;
   /** Probes the suspended endpoints that are due, in the background. */
@@ -84,10 +93,11 @@ export function healthChecks(host: Host, { endpoints, status }: KnownStore, prob
   };
 
   return {
-    untilUnresponsive: async (endpoint, call, signal) => {
+    untilUnresponsive: async (endpoint, call, heartbeat, signal) => {
       const sentMs = host.monotonicMs();
       while (endpoint.silentAt <= sentMs) {
         await host.sleep(OVERDUE_MS, signal);
+        if (heartbeat.atMs >= sentMs) await untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS, signal);
         if (endpoint.silentAt <= sentMs) await check(endpoint, call, sentMs);
       }
     },
@@ -102,19 +112,32 @@ export function healthChecks(host: Host, { endpoints, status }: KnownStore, prob
   };
 }
 
+/** Resolves when the latest heartbeat is this old. @throws the signal's reason */
+export async function untilSilentFor(host: Host, heartbeat: Heartbeat, ms: number, signal: AbortSignal): Promise<void> {
+  for (let leftMs; (leftMs = heartbeat.atMs + ms - host.monotonicMs()) >= 1;) await host.sleep(leftMs, signal);
+}
+
 /**
  * With one endpoint, finds out whether a long poll is waiting or the store is silent. All waiting calls of a process share the probes.
  * @param signal fires when the request is over
  * @throws the signal's reason
  */
-export async function probeWhileWaiting(host: Host, known: KnownStore, probe: Probe, signal: AbortSignal): Promise<void> {
+export async function probeWhileWaiting(
+  host: Host,
+  known: KnownStore,
+  probe: Probe,
+  heartbeat: Heartbeat,
+  signal: AbortSignal,
+): Promise<void> {
   const { status, endpoints } = known;
   const startedMs = host.monotonicMs();
   // Each request to a Durable Object is billed, so it is only asked whether an outage has ended.
   while (!known.isHosted || status.failure) {
     const nowMs = host.monotonicMs();
     const intervalMs = status.failure ? OUTAGE_PROBE_MS : IDLE_PROBE_MS;
-    const leftMs = Math.max(startedMs, status.respondedMs, known.probedMs) + intervalMs - nowMs;
+    // Only a response ends an outage.
+    const heardMs = status.failure ? startedMs : Math.max(startedMs, heartbeat.atMs);
+    const leftMs = Math.max(heardMs, status.respondedMs, known.probedMs) + intervalMs - nowMs;
     if (leftMs >= 1) {
       await host.sleep(leftMs, signal);
       continue;
@@ -132,6 +155,6 @@ export async function probeWhileWaiting(host: Host, known: KnownStore, probe: Pr
 /** Why a probe, or the first of several, has failed. */
 function failureOf(url: string, error: unknown): QuorateError {
   if (isAggregateError(error)) return failureOf(url, error.errors[0]);
-  if (isTimeout(error)) return errNoResponse({ url });
+  if (isTimeout(error)) return errTimedOut(url);
   return isQuorateError(error) ? error : errConnectionLost(url, error);
 }

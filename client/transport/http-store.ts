@@ -64,7 +64,7 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
   const store = {
     recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
     seen: 0,
-    mayBeBalanced: (): boolean => endpoints.count === 1 && !known.isHosted && known.hasFailover !== false,
+    needsShortPolls: (): boolean => endpoints.count === 1 && !known.isHosted && known.hasFailover !== false && !known.sendsHeartbeats,
     recordsRequests: (): boolean => known.isHosted || known.hasFailover === true || known.recognizesRepeats === true,
     // A Worker drops the calls of a request that has ended, so they would be counted forever.
     load: isWorker() ? { acquisitions: 0 } : known,

@@ -22,6 +22,8 @@ export interface KnownStore {
   hasFailover?: boolean;
   /** Whether the latest response came from a single server that recognizes them after a restart. */
   recognizesRepeats?: boolean;
+  /** Whether it has sent heartbeats during a wait: see early-headers.ts. */
+  sendsHeartbeats?: boolean;
   /** When a waiting call has last probed it, on the monotonic clock. */
   probedMs: number;
   /** Number of acquisitions in progress. */

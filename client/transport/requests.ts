@@ -1,22 +1,24 @@
 /** Sends single requests with `fetch`, and learns from their responses. retried-call.ts decides where and how often. */
 import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { AsOf, Host } from "../../core/recipes/client-port.ts";
-import { isTransient } from "../../core/recipes/retry.ts";
+import { isOutOfSubrequests, isTransient } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import { callOf } from "../wire/calls.ts";
 import { forgetLostRevision } from "../wire/monotonic-reads.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore } from "../wire/wire.ts";
+import { EARLY_HEADERS, finalResponse } from "./early-headers.ts";
 import type { Endpoint } from "./endpoints.ts";
 import { foreignError } from "./foreign-error.ts";
 import { type KnownStore, learn } from "./known-stores.ts";
 import { neverSent } from "./never-sent.ts";
 import type { CallResponse, ProcessBatches, StoreResponse } from "./process-batches.ts";
-import { acrossRequests } from "./request-context.ts";
+import { acrossRequests, isWorker } from "./request-context.ts";
 import type { Sender } from "./retried-call.ts";
 import { sendOnce } from "./send-once.ts";
 import type { StoreClock } from "./store-clock.ts";
 import type { TokenSource } from "./token-source.ts";
 import { uncached } from "./uncached.ts";
+import { withSubrequestLimit } from "./worker-limits.ts";
 
 /** Like `fetch`, with only the parts of a response that the client reads. */
 export type StoreFetch = (url: string, init: RequestInit) => Promise<StoreResponse>;
@@ -69,6 +71,19 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
   const fetchBatched: Transmit<CallResponse> = (endpoint, secret, request, signal) =>
     batches!.send({ url: endpoint.url, token: secret, request, signal, fetch: (one, over) => fetchAlone(endpoint, secret, one, over) });
 
+  const fetchWithEarlyHeaders =
+    (onHeartbeat: () => void): Transmit<CallResponse> =>
+    async (endpoint, secret, request, signal) => {
+      const headers = { ...request.headers, [EARLY_HEADERS]: "true" };
+      return finalResponse(await fetchAlone(endpoint, secret, { ...request, headers }, signal), onHeartbeat);
+    };
+
+  const transmitFor = ({ waitMs, batchable }: Call<unknown>, onHeartbeat: () => void): Transmit<CallResponse> => {
+    // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
+    if (waitMs) return isWorker() && wire.methods ? fetchWithEarlyHeaders(onHeartbeat) : fetchAlone;
+    return batches && batchable ? fetchBatched : fetchAlone;
+  };
+
   /**
    * Sends a request once.
    * @throws QuorateError `unreachable` if the request certainly did not arrive; the store's error; otherwise the error of `fetch`
@@ -89,7 +104,7 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
     try {
       response = await transmit(endpoint, secret, { method, path: path.replace(DOTS, "/%FF"), ...(headers && { headers }), body }, signal);
     } catch (error) {
-      throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : error;
+      throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : withSubrequestLimit(error);
     }
     host.warn?.(response.headers.get("quorate-warning") ?? undefined);
     clock.learn(response.headers, sentMs, endpoint.url);
@@ -99,10 +114,8 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
     throw forgetLostRevision(store, wire.errorOf(response.status, text, path) ?? foreignError(endpoint.url, response, text));
   };
 
-  const exchange: Sender["exchange"] = async (endpoint, call, used, signal) => {
-    // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
-    const transmit = batches && call.batchable && !call.waitMs ? fetchBatched : fetchAlone;
-    const response = await send(transmit, endpoint, call, used, signal);
+  const exchange: Sender["exchange"] = async (endpoint, call, used, signal, onHeartbeat) => {
+    const response = await send(transmitFor(call, onHeartbeat), endpoint, call, used, signal);
     const result = decodeResponse(call, endpoint.url, response, await response.text());
     // etcd reports the revision only in the body.
     const { revision = 0 } = Object(result) as Partial<AsOf>;
@@ -117,7 +130,8 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
       const response = await send(fetchAlone, endpoint, call, tokens.current(), signal);
       call.decode(await response.text(), response.headers);
     } catch (error) {
-      if (signal.aborted || !isQuorateError(error) || isTransient(error)) throw error; // any other error shows that it serves
+      const isFromStore = isQuorateError(error) && !isOutOfSubrequests(error);
+      if (signal.aborted || !isFromStore || isTransient(error)) throw error; // any other error shows that it serves
     }
     known.status.responded(sentMs);
   };

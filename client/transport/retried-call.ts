@@ -1,11 +1,12 @@
 /** Sends the attempts of one call. retry-policy.ts decides whether there is another. */
-import { type QuorateError, errConnectionLost, errNoResponse, isQuorateError, isReason } from "../../core/errors.ts";
+import { type QuorateError, errConnectionLost, isQuorateError, isReason } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
-import { isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
+import { isOutOfSubrequests, isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { isTimeout, openScope } from "../../core/recipes/scope.ts";
 import type { Call } from "../wire/wire.ts";
+import { HEARTBEAT_OVERDUE_MS } from "./early-headers.ts";
 import type { Endpoint } from "./endpoints.ts";
-import { type HealthChecks, OVERDUE_MS, type Probe, probeWhileWaiting } from "./health-checks.ts";
+import { type HealthChecks, type Heartbeat, OVERDUE_MS, type Probe, probeWhileWaiting, untilSilentFor } from "./health-checks.ts";
 import { type KnownStore, isBalanced } from "./known-stores.ts";
 import { resumedCall } from "./resumed-call.ts";
 import {
@@ -21,6 +22,7 @@ import {
 } from "./retry-policy.ts";
 import type { TokenSource } from "./token-source.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
+import { errTimedOut } from "./worker-limits.ts";
 
 const BACKOFF_MS = 50;
 const BACKOFF_MS_MAX = 1_000;
@@ -37,7 +39,13 @@ export interface Sender {
   readonly health: HealthChecks | undefined;
   readonly probe: Probe;
   /** Sends one attempt, and decodes its response. */
-  readonly exchange: <T>(endpoint: Endpoint, call: Call<T>, token: Promise<string>, signal: AbortSignal) => Promise<T>;
+  readonly exchange: <T>(
+    endpoint: Endpoint,
+    call: Call<T>,
+    token: Promise<string>,
+    signal: AbortSignal,
+    onHeartbeat: () => void,
+  ) => Promise<T>;
 }
 
 interface Attempt {
@@ -117,16 +125,29 @@ export class RetriedCall<T> {
     const abandon = (): void => {
       if (this.#mayRepeat && this.#attemptsUsed + 1 < this.#limits.attempts) scope.close();
     };
-    // Both reject when the attempt is over.
-    if (health) health.untilUnresponsive(endpoint, call, scope.signal).then(abandon, () => {});
-    else if (waitMs > this.#limits.attemptMs) probeWhileWaiting(host, known, probe, scope.signal).catch(() => {});
+    // Behind a load balancer, a probe may reach another member, so only heartbeats show that this one is still there.
+    const needsHeartbeats = waitMs > 0 && known.sendsHeartbeats === true && isBalanced(known);
+    const heartbeat: Heartbeat = { atMs: needsHeartbeats ? sentMs : -Infinity };
+    const onHeartbeat = (): void => {
+      heartbeat.atMs = host.monotonicMs();
+      known.sendsHeartbeats = true;
+    };
+    const onSilence = (): void => {
+      known.sendsHeartbeats = false; // the member may be from an older release
+      abandon();
+    };
+    // All three reject when the attempt is over.
+    if (needsHeartbeats)
+      untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS + this.#limits.attemptMs, scope.signal).then(onSilence, () => {});
+    if (health) health.untilUnresponsive(endpoint, call, heartbeat, scope.signal).then(abandon, () => {});
+    else if (waitMs > this.#limits.attemptMs) probeWhileWaiting(host, known, probe, heartbeat, scope.signal).catch(() => {});
     try {
       if (this.#unknown && this.#mayRepeat === undefined) {
         await probe(endpoint, scope.signal);
         known.hasFailover ??= false;
       }
       if (this.#unknown && !this.#mayRepeat) throw this.#unknown;
-      const result = await exchange(endpoint, call, token, scope.signal);
+      const result = await exchange(endpoint, call, token, scope.signal, onHeartbeat);
       if (waitMs === 0) known.endpoints.responded(endpoint, host.monotonicMs() - sentMs);
       known.hasAnswered = this.hasResponse = true;
       known.status.responded(sentMs);
@@ -135,11 +156,11 @@ export class RetriedCall<T> {
       if (signal?.aborted) {
         health?.cancelled(endpoint, call);
         const isOverdue = isTimeout(signal.reason) && host.monotonicMs() > sentMs + waitMs;
-        if (isOverdue) known.status.failed(known.status.failure ?? errNoResponse({ url: endpoint.url }), sentMs + waitMs);
+        if (isOverdue) known.status.failed(known.status.failure ?? errTimedOut(endpoint.url), sentMs + waitMs);
         signal.throwIfAborted();
       }
       if (isPrerenderInterrupt(error)) throw error;
-      if (scope.signal.aborted) throw errNoResponse({ url: endpoint.url });
+      if (scope.signal.aborted) throw errTimedOut(endpoint.url);
       throw isQuorateError(error) ? error : errConnectionLost(endpoint.url, error);
     } finally {
       scope.close();
@@ -154,8 +175,8 @@ export class RetriedCall<T> {
       this.#renewedMs = nowMs;
       return;
     }
-    this.hasResponse = true;
-    this.#sender.known.status.responded(sentMs);
+    this.hasResponse = !isOutOfSubrequests(error);
+    if (this.hasResponse) this.#sender.known.status.responded(sentMs);
     const { method, headers } = this.#call;
     const mayHaveWritten = this.#unknown && method !== "GET" && !coversEarlierAttempts(error, headers?.["idempotency-key"]);
     throw mayHaveWritten ? withUnknownOutcome(error) : error;

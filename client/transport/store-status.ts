@@ -1,6 +1,7 @@
 /** Tracks whether a store responds, and logs one line when an outage begins and one when it ends. All times are on the monotonic clock. */
 import type { QuorateError } from "../../core/errors.ts";
 import type { Connection } from "../../core/recipes/client-port.ts";
+import { isOutOfSubrequests } from "../../core/recipes/retry.ts";
 import type { Platform } from "../host.ts";
 import { log } from "../log.ts";
 
@@ -43,6 +44,7 @@ export class StoreStatus implements Connection {
 
   /** Records a transient error. @param dueMs since when a response was expected */
   failed(error: QuorateError, dueMs = Infinity): void {
+    if (isOutOfSubrequests(error)) return; // the failure of a probe that was never sent
     this.hasAnswered ||= error.reason === "noLeader"; // etcd has no header by which `learn` would recognize it
     this.failure = error;
     this.failedMs = this.#platform.monotonicMs();

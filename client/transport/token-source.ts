@@ -5,6 +5,7 @@ import { isTransient } from "../../core/recipes/retry.ts";
 import { isTokenRefusal } from "../wire/calls.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import { acrossRequests } from "./request-context.ts";
+import { withSubrequestLimit } from "./worker-limits.ts";
 
 /**
  * An access token, or a function that returns one. The function is called again when the store rejects the last token. An empty string
@@ -57,7 +58,8 @@ async function fetchToken(token: Token | undefined): Promise<string> {
   try {
     // JavaScript callers may pass null for no token.
     return (typeof token === "function" ? await token() : token) ?? "";
-  } catch (error) {
+  } catch (thrown) {
+    const error = withSubrequestLimit(thrown);
     if (isPrerenderInterrupt(error)) throw error;
     if (isQuorateError(error) && !isTransient(error)) throw error; // such as a wrong password
     throw errUnreachable(TOKEN_SOURCE, error); // so nothing was sent

@@ -2,9 +2,9 @@
  * A watch that survives its connections. When a connection ends, breaks or goes silent, or its member has no leader, the watch is opened
  * again, preferably at another endpoint, from the revision after the last one delivered.
  */
-import { type QuorateError, errCompacted, errConnectionLost, errNoResponse, isQuorateError } from "../../core/errors.ts";
+import { type QuorateError, errCompacted, errConnectionLost, isQuorateError } from "../../core/errors.ts";
 import type { Host, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
-import { hasLostRevision, isTransient, jittered } from "../../core/recipes/retry.ts";
+import { hasLostRevision, isOutOfSubrequests, isTransient, jittered } from "../../core/recipes/retry.ts";
 import { type Scope, openScope } from "../../core/recipes/scope.ts";
 import type { Endpoint, Endpoints } from "./endpoints.ts";
 import { linesOf } from "./lines.ts";
@@ -13,6 +13,7 @@ import type { WatchCall, WatchForm } from "../wire/wire.ts";
 import { isOverloaded } from "./retry-policy.ts";
 import type { StoreStatus } from "./store-status.ts";
 import { type WatchConnection, WatchPolicy, hasFailed } from "./watch-policy.ts";
+import { errTimedOut, withSubrequestLimit } from "./worker-limits.ts";
 import { callListener } from "../../core/recipes/callbacks.ts";
 
 /** A new connection counts as caught up after this time, in which missed changes or an error arrive. */
@@ -91,7 +92,8 @@ class ReconnectingWatch {
         try {
           const ending = yield* this.#receive(connection, scope, signal);
           if (ending === "upgrade") continue;
-        } catch (error) {
+        } catch (thrown) {
+          const error = withSubrequestLimit(thrown); // from a WebSocket
           if (signal.aborted || isPrerenderInterrupt(error)) throw error;
           if (this.#beginEarly(error)) continue;
           this.#report(false, signal);
@@ -175,7 +177,7 @@ class ReconnectingWatch {
       const wasFrozen = this.#host.monotonicMs() - beganMs > timeoutMs + FROZEN_MS;
       // The silence of one member says nothing about the others.
       const dueMs = endpoints.count === 1 ? beganMs : Infinity;
-      if (!mayBeIdle && !wasFrozen) status.failed(errNoResponse({ url: connection.endpoint.url }), dueMs);
+      if (!mayBeIdle && !wasFrozen) status.failed(errTimedOut(connection.endpoint.url), dueMs);
       connection.hasTimedOut = true;
       scope.close();
     };
@@ -200,6 +202,7 @@ class ReconnectingWatch {
 
   /** @throws the error if it ends the watch */
   #handleError(connection: WatchConnection, error: unknown): void {
+    if (isOutOfSubrequests(error)) throw error;
     connection.isUnavailable = isTransient(error);
     connection.isOverloaded = isOverloaded(error);
     if (connection.hasTimedOut) return;

@@ -110,8 +110,8 @@ export interface WatchCall extends Omit<StreamCall, "read"> {
 export interface OperationStore {
   /** Newest revision in any response so far. */
   seen: number;
-  /** @internal Whether one address may stand for several members, so that the client cannot check the member at which a request waits. */
-  mayBeBalanced?(): boolean;
+  /** @internal Whether only a timeout can reveal that the member at which a request waits has vanished, as behind a load balancer. */
+  needsShortPolls?(): boolean;
   /** @internal Whether the store has said that it records request IDs. A new one does not in its first moments. */
   recordsRequests?(): boolean;
   /** @internal The number of acquisitions that this process has in progress. */

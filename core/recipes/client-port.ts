@@ -160,6 +160,11 @@ export interface Host {
   /** @internal */
   readonly connection?: Connection;
   /**
+   * @internal Explains, and logs once, how the platform can hold back a renewal that has had no response.
+   * @param option the one that sets the time for it @returns undefined on platforms that do not
+   */
+  explainLateRenewal?(option: "ttl" | "visibility"): string | undefined;
+  /**
    * @internal Keeps a framework from storing the page that it is rendering. A call that may be answered from memory awaits this before it
    * uses the wall clock or a random number.
    * @returns undefined without such a framework; otherwise a promise that rejects with the framework's error if it is prerendering

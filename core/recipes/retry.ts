@@ -61,6 +61,11 @@ export function isUnavailable(error: unknown): boolean {
   return isTransient(error) || (isQuorateError(error) && error.details["answered"] === false) || isReason(error, "issuerAway");
 }
 
+/** Whether a Worker has refused to send a request, as it will all later ones of its invocation. That says nothing about the store. */
+export function isOutOfSubrequests(error: unknown): boolean {
+  return isReason(error, "tooManySubrequests");
+}
+
 /** Adds the store's address and the cause of its silence to the error of a timeout. */
 export function errUnanswered({ connection }: Host, error: QuorateError = errNoResponse()): QuorateError {
   if (connection === undefined) return error;

@@ -7,6 +7,7 @@ import { nameOf } from "../auth/caller.ts";
 import { checkUser } from "../auth/before-proposing.ts";
 import { resolveCaller } from "./framework/callers.ts";
 import { Dispatcher, checkedQuery, entryOf, routerOf } from "./framework/dispatch.ts";
+import { wantsEarlyHeaders, withEarlyHeaders } from "./framework/early-headers.ts";
 import { MemberStore } from "../member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
@@ -20,8 +21,10 @@ const router = routerOf([...OPERATIONS, description]);
 
 /** The entries of v1 in the route table. Their paths are the labels of its request metrics. */
 export function v1Routes(deps: V1Deps): Route[] {
-  const dispatcher = new Dispatcher(v1Services(deps), router);
-  const handle: Handler = (request) => dispatcher.handle(request);
+  const services = v1Services(deps);
+  const dispatcher = new Dispatcher(services, router);
+  const handle: Handler = (request) =>
+    wantsEarlyHeaders(request) ? withEarlyHeaders(services, request, () => dispatcher.handle(request)) : dispatcher.handle(request);
   const pathOf: Route["pathOf"] = (request) => dispatcher.pathOf(request);
   return [
     { method: "*", path: "/v1", kind: "unary", handle, pathOf },

@@ -22,7 +22,7 @@ import type { KeyValue, LeaseId, TxnRequest, TxnResult } from "../../store/comma
 import { keepTrying } from "../background-work.ts";
 import { cleanUp } from "../clean-up.ts";
 import type { AsOf, RecipeContext, Store } from "../client-port.ts";
-import { isTransient, mayHaveSucceeded, readKeys, withRetries, withUnknownOutcome } from "../retry.ts";
+import { isOutOfSubrequests, isTransient, mayHaveSucceeded, readKeys, withRetries, withUnknownOutcome } from "../retry.ts";
 import type { QueuedCallOptions } from "../queueing.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../requests.ts";
 import { openScope } from "../scope.ts";
@@ -362,7 +362,8 @@ async function leave(context: RecipeContext, entry: WaitQueueEntry): Promise<boo
     if (!isNewer && endsLease) await endLease(context, entry.session);
     return wasThere;
   } catch (error) {
-    if (!isTransient(error)) {
+    // As in an outage, the entry expires. An error would hide that the holder's work is done.
+    if (!isTransient(error) && !isOutOfSubrequests(error)) {
       // The signal of a lost session has reported the cause, such as an expired token.
       if (wasOver && entry.session.signal.aborted) return true;
       throw error;

@@ -15,7 +15,8 @@ import { CLEAN_UP, removeEventually } from "../clean-up.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { type Duration, type LongestTtl, holdTtlSeconds } from "../durations.ts";
 import type { QueuedCallOptions } from "../queueing.ts";
-import { isTransient, isUnknown, jittered, withRetries } from "../retry.ts";
+import { isOutOfSubrequests, isTransient, isUnknown, jittered, withRetries } from "../retry.ts";
+import { whyNotRenewed } from "./late-renewal.ts";
 import { randomLease } from "./random-lease.ts";
 import { abortQuietly, whenAborted } from "../when-aborted.ts";
 import { unitWarning } from "../unit-warning.ts";
@@ -256,7 +257,7 @@ export class Session {
       await withRetries(this.#context, () => this.#context.store.revoke(this.id, CLEAN_UP), { until: this.#validUntil });
     } catch (error) {
       const isLost = this.#lost.signal.aborted; // its signal has reported the cause, such as an expired token
-      if (!isTransient(error) && !isLost) throw error;
+      if (!isTransient(error) && !isOutOfSubrequests(error) && !isLost) throw error;
       if (isTransient(error) && this.hasRandomId) revokeLater(this.#context, this.toJSON());
     }
   }
@@ -278,8 +279,9 @@ export class Session {
   }
 
   #expire(): void {
-    const cause = this.#failure ?? this.#context.host.connection?.failure;
-    this.lose(`it was not renewed in time${cause ? `: ${cause.message}` : ""}`);
+    if (this.#isOver) return;
+    const cause = whyNotRenewed(this.#context.host, "ttl", this.#failure);
+    this.lose(`it was not renewed in time${cause ? `: ${cause}` : ""}`);
   }
 
   #renewed(sentMs: number): void {

@@ -16,6 +16,13 @@ const PING_MS = 15_000;
 /** Pings are aligned to this interval, so that a member with a thousand streams does not wake up for each. */
 const PING_ALIGNMENT_MS = 1_000;
 const PING = utf8Encode(": ping\n\n");
+/** Without an ETag, middleware that computes one would wait for the end of the stream. No cache sends it back, because of `no-store`. */
+export const STREAM_HEADERS = {
+  "content-type": "text/event-stream",
+  "cache-control": "no-store",
+  "x-accel-buffering": "no",
+  etag: 'W/"stream"',
+} as const;
 
 /**
  * Runs `work` with a timeout. Its signal fires on timeout, when the client disconnects, or when the server stops.
@@ -101,9 +108,7 @@ type EventProducer = (signal: AbortSignal) => AsyncIterable<ServerEvent>;
  * client receives events only as fast as it reads them.
  */
 export function eventStream(services: V1Services, source: EventProducer, options: StreamOptions = {}): ApiReply {
-  // Without an ETag, middleware that computes one would wait for the end of the stream. No cache sends it back, because of `no-store`.
-  const headers = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no", etag: 'W/"stream"' };
-  return { status: 200, headers, body: (sink) => void send(services, sink, source, options) };
+  return { status: 200, headers: { ...STREAM_HEADERS }, body: (sink) => void send(services, sink, source, options) };
 }
 
 async function send(
