@@ -491,6 +491,11 @@ export class NamespaceMember {
     return this.#isListed || this.#isCreated || this.replica.defaultKeyspace.store.appliedIndex > 0;
   }
 
+  /** Whether a job is not paused, and may have work. */
+  get hasActiveJobs(): boolean {
+    return this.#jobs.mayHaveWork;
+  }
+
   /** When background work is due next; null if there is none. */
   get nextWorkMs(): number | null {
     return this.#alarm.isHandlerRunning ? clock.wallMs() : this.#alarm.at;

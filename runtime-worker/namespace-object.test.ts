@@ -1,5 +1,5 @@
 /** What reading and deleting a namespace leave in the storage of its object. */
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { sqliteStorage } from "../test/helpers/sqlite-storage.ts";
 import { QuorateDirectory } from "./directory-object.ts";
 import { QuorateNamespace } from "./namespace-object.ts";
@@ -8,7 +8,7 @@ beforeEach(() => void vi.stubGlobal("WebSocketRequestResponsePair", Object));
 afterEach(() => void vi.unstubAllGlobals());
 
 /** An object whose alarm never fires by itself. */
-function objectOf() {
+function objectOf(vars = {}) {
   const db = sqliteStorage();
   const tables = () => db.sql.exec("SELECT name FROM sqlite_master WHERE type = 'table'").toArray();
   const held = { alarm: null as number | null, isDirectoryDown: false };
@@ -21,7 +21,7 @@ function objectOf() {
   const directoryStorage = Object.assign(sqliteStorage(), { setAlarm: async () => {} });
   const directory = new QuorateDirectory({ storage: directoryStorage, waitUntil: () => {} } as never);
   const stub = { fetch: async (request: Request) => (held.isDirectoryDown ? Response.error() : directory.fetch(request)) };
-  const env = { ADMIN_TOKEN: "secret", DIRECTORY: { idFromName: String, get: () => stub } };
+  const env = { ...vars, ADMIN_TOKEN: "secret", DIRECTORY: { idFromName: String, get: () => stub } };
   const state = {
     ...{ storage, setWebSocketAutoResponse: () => {}, getWebSockets: () => [], waitUntil: () => {}, abort: () => {} },
     blockConcurrencyWhile: (work: () => Promise<unknown>) => work(),
@@ -76,4 +76,17 @@ test("a deletion that the directory has not recorded deletes nothing", async () 
   restart();
   expect(await (await send("GET", "/ns/a/v1/kv/k")).text()).toBe("v");
   expect(await listed()).toContain('"a"');
+});
+
+test("a store whose Worker has moved to another warns of its jobs, unless they are paused", async () => {
+  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const { send, fireAlarm } = objectOf({ QUORATE_URL: "https://elsewhere.example" });
+  await send("PUT", "/v1/schedules/s", '{"every":"1h","queue":"q"}');
+  await send("PUT", "/v1/kv//quorate/restore/paused", "");
+  await fireAlarm();
+  expect(warn).not.toHaveBeenCalled();
+  await send("DELETE", "/v1/kv//quorate/restore/paused");
+  await fireAlarm();
+  expect(warn.mock.calls).toEqual([[expect.stringContaining("quorate jobs pause")]]);
 });

@@ -40,6 +40,15 @@ function warnOfOpenStore(namespace: string | null): void {
   log("warn", 'everybody can read and write this store: enable authentication, or set OPEN to "true" if that is wanted', { namespace });
 }
 
+let warnedOfMoveAt = -Infinity;
+
+/** After a move, the app commits at its new store, so the jobs of the original would be delivered again and again. */
+function warnOfMove(): void {
+  if (Date.now() - warnedOfMoveAt < WARN_MS) return;
+  warnedOfMoveAt = Date.now();
+  log("warn", 'QUORATE_URL is set, but this Worker\'s own store still has jobs: if it has been moved, run "quorate jobs pause" at it', {});
+}
+
 /** Time for the response to be sent before the instance is stopped. */
 const RESPONSE_MS = 100;
 /** Delay for an alarm that the next instance must handle. */
@@ -300,6 +309,8 @@ export class QuorateNamespace {
     const open = await this.#opened;
     if (open === null || this.#isDeleted) return;
     if (this.#isReplaced) return this.#state.storage.setAlarm(Date.now() + NEXT_INSTANCE_MS);
+    const usesOtherStore = Boolean((this.#env as { readonly QUORATE_URL?: unknown }).QUORATE_URL);
+    if (usesOtherStore && open.member.hasActiveJobs) warnOfMove();
     await open.member.handleAlarm();
     if (this.#isReplaced) return;
     open.sockets.checkpoint();
