@@ -1,4 +1,5 @@
 /** Metrics of the default store and the namespaces. Every metric in these tables covers both. */
+import { recordBytes } from "../../core/api/v1/idempotency/record-space.ts";
 import { historyBytes, oldestChangeMs } from "../../core/replica/history-budget.ts";
 import type { Keyspace } from "../../core/replica/keyspace.ts";
 import type { Replica } from "../../core/replica/replica.ts";
@@ -23,6 +24,11 @@ const STATE: Readonly<Record<string, Metric>> = {
     ({ store }) => store.sizeInUseBytes(),
   ],
   history_bytes: ["quorate_history_bytes", "Bytes used by overwritten and deleted versions.", ({ store }) => historyBytes(store)],
+  idempotency_bytes: [
+    "quorate_idempotency_bytes",
+    "Estimated bytes used by the idempotency keys of recipes. New ones are refused at half of the quota.",
+    ({ store }) => recordBytes(store),
+  ],
   history_oldest_timestamp_seconds: [
     "quorate_history_oldest_timestamp_seconds",
     "When the oldest change in the history was made, in seconds since 1970; 0 if there is none, or it has no time.",

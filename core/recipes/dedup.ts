@@ -65,7 +65,7 @@ export async function deduplicate<T>(
 }
 
 /** The default layout: one record, which all callers share. */
-const singleRecord: DedupLayout = (key, partsAt, operation) => operation(partsAt(key));
+export const singleRecord: DedupLayout = (key, partsAt, operation) => operation(partsAt(key));
 
 /** Whether a comparison is the check that a dedup record does not exist yet. */
 export function checksDedupRecord({ key }: Compare): boolean {

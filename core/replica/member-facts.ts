@@ -82,6 +82,8 @@ export interface MemberFacts {
   readonly fingerprintsHeaders?: boolean;
   /** Whether it leaves requests that would compete for a key to the leader. Releases before 0.7 omit it. */
   readonly forwardsRequests?: boolean;
+  /** Whether it reads the owner of a dedup record from its content type. Releases before 0.10 omit it. */
+  readonly readsRecordOwners?: boolean;
   /** What it has seen while it leads. Releases before 0.4 omit it. */
   readonly jobProblems?: readonly JobFact[];
   /** The apps and services (see `refusedName`) whose revoked token it has recently refused. Releases before 0.6 omit it. */

@@ -8,6 +8,7 @@ import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
 import { SYNC_SCAN_MAX, LongRange, syncReadBudget, keysScannedBy } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
+import { type SizeEstimate, estimateSize } from "./mvcc/size-estimate.ts";
 import { type LongTxn, executeTxn, isReadOnly, openTxn } from "./mvcc/transaction.ts";
 import { checkTxnCost, isLight } from "./mvcc/txn-cost.ts";
 import { REQUEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "./state-machine-version.ts";
@@ -164,6 +165,10 @@ export class StoreReader implements StoreView {
 
   sizeInUseBytes(): number {
     return this.state.versions.sizeInUseBytes();
+  }
+
+  estimateSize(range: KeyRange): SizeEstimate {
+    return estimateSize(this.state.versions, range);
   }
 
   keyCount(): number {

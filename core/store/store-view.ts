@@ -22,8 +22,10 @@ import type { LeaseList } from "./lease/lease-list.ts";
 import type { ReadBudget } from "./mvcc/read-budget.ts";
 import type { LongRange } from "./mvcc/long-range.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
+import type { SizeEstimate } from "./mvcc/size-estimate.ts";
 import type { LongTxn } from "./mvcc/transaction.ts";
 import type { V2TreeView } from "./v2-tree/v2-tree-view.ts";
+import type { Reclaimable } from "./version-store-port.ts";
 import type { PrefixVersions } from "./watch/prefix-versions.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
@@ -113,6 +115,12 @@ export interface StoreView {
   sizeBytes(): number;
   /** Like `sizeBytes`, without compacted data that is not freed yet. */
   sizeInUseBytes(): number;
+  /** The limit for `sizeInUseBytes` on this member. */
+  readonly quotaBytes?: number;
+  /** The part of that size that the current keys of a range take. It checks no permission. */
+  estimateSize(range: KeyRange): SizeEstimate;
+  /** What a compaction of a part of the history would free. */
+  reclaimable(bytes: number, part: { readonly after: number; readonly upTo: number }): Reclaimable;
   /** Number of existing keys. */
   keyCount(): number;
   watch(options: WatchOptions): Watcher;

@@ -36,6 +36,7 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     clockMs: clock.wallMs(),
     fingerprintsHeaders: true,
     forwardsRequests: true,
+    readsRecordOwners: true,
   };
 }
 

@@ -1,14 +1,21 @@
 /**
  * Short-lived records by which a queue recognizes repeated requests of consumers. They are stored beside those of dedup.ts, so that they wake
- * no consumer. Consuming must work without them: a role may cover only the keys of the queue, and leases may be used up.
+ * no consumer. Consuming must work without them: a role may cover only the keys of the queue, and leases or the space for records may be
+ * used up.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { isReason } from "../../errors.ts";
 import type { TxnRequest, TxnResult } from "../../store/command.ts";
-import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
+import type { AsOf, CallOptions, Host, RecipeContext } from "../client-port.ts";
 import { prefixOf } from "../names.ts";
 import { createdAt, putOp, txnOf } from "../requests.ts";
 import { sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
+
+/** The host of a member. */
+export interface HostWithRecordLimit extends Host {
+  /** Whether dedup records have reached their share of the quota. */
+  readonly areRecordsFull?: () => boolean;
+}
 
 export interface QueueRecord {
   readonly key: Bytes;
@@ -27,7 +34,8 @@ export async function txnWithRecords(
   { records, keepMs, signal }: CallOptions & { readonly records: readonly QueueRecord[]; readonly keepMs: number },
 ): Promise<TxnResult & AsOf> {
   const { store } = context;
-  if (records.length === 0) return store.txn(request, { signal });
+  const host: HostWithRecordLimit = context.host;
+  if (records.length === 0 || host.areRecordsFull?.() === true) return store.txn(request, { signal });
   const compare = [...request.compare, ...records.map(({ key }) => createdAt(key, 0))];
   const send = (lease: string): Promise<TxnResult & AsOf> => {
     const puts = records.map(({ key, value }) => putOp(key, value, lease));

@@ -27,6 +27,7 @@ const FACTS: SeenFacts = {
   slowestWriteMs: 0,
   fingerprintsHeaders: true,
   forwardsRequests: true,
+  readsRecordOwners: true,
   problems: [],
   aheadMs: 0,
   tookMs: 10,

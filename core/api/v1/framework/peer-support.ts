@@ -7,17 +7,20 @@ const REFRESH_INTERVAL_MS = 5_000;
 const REFRESH_WAIT_MS = 100;
 
 /** A field of `MemberFacts`. */
-type Capability = "fingerprintsHeaders" | "forwardsRequests";
+type Capability = "fingerprintsHeaders" | "forwardsRequests" | "readsRecordOwners";
 
 export class PeerSupport {
   readonly #services: V1Services;
   readonly #capability: Capability;
-  /** By member ID, as last reported. A member that has never responded counts as upgraded. */
+  readonly #isAssumed: boolean;
+  /** By member ID, as last reported. */
   readonly #reported = new Map<string, boolean>();
   #refreshedAtMs = -Infinity;
   #refreshed: Promise<unknown> | undefined;
 
-  constructor(services: V1Services, capability: Capability) {
+  /** @param isAssumed whether a member that has never responded counts as upgraded */
+  constructor(services: V1Services, capability: Capability, isAssumed = true) {
+    this.#isAssumed = isAssumed;
     this.#services = services;
     this.#capability = capability;
   }
@@ -44,6 +47,6 @@ export class PeerSupport {
       });
       this.#refreshed = Promise.race([Promise.all(requests), host.sleep(REFRESH_WAIT_MS)]);
     }
-    return peers.every(({ id }) => this.#reported.get(id) !== false);
+    return peers.every(({ id }) => this.#reported.get(id) ?? this.#isAssumed);
   }
 }

@@ -2,6 +2,7 @@
 import type { Hmac } from "../../../bytes/hmac.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import type { Outbound } from "../../../recipes/push/outbound-port.ts";
+import type { HostWithRecordLimit } from "../../../recipes/queues/queue-records.ts";
 import type { HostWithFinder } from "../../../recipes/queues/queue-scan.ts";
 import type { NextTick } from "../../../recipes/queues/schedule.ts";
 import type { Prober } from "../../../recipes/registry/service-check.ts";
@@ -15,6 +16,7 @@ import type { OpenRequests } from "../../http/open-requests.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
+import { judgeRecords } from "../idempotency/record-space.ts";
 import type { JobProblem } from "../jobs/job-problems.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
@@ -111,7 +113,7 @@ function permitsOf({ member, scheduler, after }: V1Deps): Permits {
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
   const { semaphore, leaderPermits } = permitsOf(deps);
-  const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy = {
+  const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy & HostWithRecordLimit = {
     monotonicMs,
     clockMs: () => member.time().dueMs,
     randomBytes,
@@ -133,6 +135,7 @@ export function v1Services(deps: V1Deps): V1Services {
     semaphore,
     leaderPermits,
     leasePolicy: deps.leasePolicy,
+    areRecordsFull: () => judgeRecords(member.store) === "full",
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
   };

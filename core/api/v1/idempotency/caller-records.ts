@@ -5,36 +5,47 @@
  *     <record>             the shared record, which clients that run recipes and releases before 0.3 use
  *     <record>/<sender>    the record of one caller, with the same value
  *
- * The first caller with a key writes both in one transaction, so that its retry is recognised wherever it runs. Later callers write only
- * their own. A shared record without a caller's record of the same revision has an unknown owner, and counts for all callers.
+ * The first caller with a key writes the shared record, so that its retry is recognised wherever it runs. Later callers write their own.
+ * The shared record names its owner in its content type, `by/<start of the sender>`, which earlier releases ignore. They write the owner's
+ * record in the same revision instead. A shared record with neither has an unknown owner, and counts for all callers.
  */
 import { type Bytes, prefixEnd } from "../../../bytes/bytes.ts";
 import { sha256 } from "../../../bytes/digest.ts";
 import { errKeyReused } from "../../../errors.ts";
 import type { DedupLayout, DedupParts } from "../../../recipes/dedup-parts.ts";
 import { rangeOp } from "../../../recipes/requests.ts";
+import type { Operation } from "../../../store/command.ts";
 import type { Caller } from "../../auth/caller.ts";
 import { senderOf } from "./idempotency-key.ts";
 
 const SENDER_CHARS = 32;
+const OWNER_PREFIX = "by/";
+const OWNER_CHARS = 16;
 
-/** The layout of a caller's records. */
-export async function recordsOfCaller(caller: Caller): Promise<DedupLayout> {
+/**
+ * The layout of a caller's records.
+ * @param namesOwner whether all members read the owner of a shared record. One that does not would apply the record to all callers
+ */
+export async function recordsOfCaller(caller: Caller, namesOwner: boolean): Promise<DedupLayout> {
   const sender = (await sha256(senderOf(caller))).slice(0, SENDER_CHARS);
+  const owner = (OWNER_PREFIX + sender.slice(0, OWNER_CHARS)) as Bytes;
+  const withOwner = (write: Operation): Operation => (write.op === "put" ? { ...write, contentType: owner } : write);
   return async (key, partsAt, operation) => {
     const ownKey = `${key}/${sender}` as Bytes;
     const [shared, own] = [partsAt(key), partsAt(ownKey)];
     let isTakenByOther = false;
     const both: DedupParts = {
       compare: [...shared.compare, ...own.compare],
-      record: (result) => [...shared.record(result), ...own.record(result)],
+      record: (result) => (namesOwner ? shared.record(result).map(withOwner) : [...shared.record(result), ...own.record(result)]),
       reads: [rangeOp({ key, end: prefixEnd(key) })],
       recorded: (found) => {
         const mine = found.find((kv) => kv.key === ownKey);
         if (mine !== undefined) return own.recorded([mine]);
         const [first, ...others] = found;
         if (first === undefined) return undefined;
-        if (first.key === key && others.every((kv) => kv.createRevision !== first.createRevision)) return shared.recorded([first]);
+        const isNamed = first.contentType?.startsWith(OWNER_PREFIX) === true;
+        const hasOwner = isNamed || others.some((kv) => kv.createRevision === first.createRevision);
+        if (first.key === key && (!hasOwner || first.contentType === owner)) return shared.recorded([first]);
         isTakenByOther = true;
         throw errKeyReused();
       },

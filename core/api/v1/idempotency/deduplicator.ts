@@ -1,5 +1,7 @@
 /** Handles a request with an `Idempotency-Key` according to its plan (plan.ts). */
 import { errUserEmpty } from "../../../errors.ts";
+import type { DedupLayout } from "../../../recipes/dedup-parts.ts";
+import { singleRecord } from "../../../recipes/dedup.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { identifyCaller } from "../framework/callers.ts";
@@ -10,6 +12,7 @@ import { recordsOfCaller } from "./caller-records.ts";
 import { mayWriteDedupKeys, refuseRepeat } from "./earlier-releases.ts";
 import { IDEMPOTENCY_KEY, commandSessions, isRequestId, leaseOfSession, replySession, withEitherFingerprint } from "./idempotency-key.ts";
 import { planDeduplication } from "./plan.ts";
+import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "./record-space.ts";
 import { type Delivery, RepeatedRequests } from "./repeated-requests.ts";
 import { PeerSupport } from "../framework/peer-support.ts";
 
@@ -21,17 +24,26 @@ interface KeyedRequest {
   readonly sender: Caller;
 }
 
+const WARNINGS = {
+  near: "idempotency keys take nearly half of the quota, beyond which new ones are refused: raise the quota, or use fewer keys",
+  full: "idempotency keys take half of the quota, so new ones are refused until older ones expire: raise the quota, or use fewer keys",
+};
+const WARNING_INTERVAL_MS = 3_600_000;
+
 /** Deduplicates the requests of one store. */
 export class Deduplicator {
   readonly #services: V1Services;
   readonly #repeatedRequests: RepeatedRequests;
   /** A member that does not know fingerprints with headers would refuse a retry as a different request. */
   readonly #fingerprints: PeerSupport;
+  readonly #recordOwners: PeerSupport;
+  readonly #warnedAtMs = { near: -Infinity, full: -Infinity };
 
   constructor(services: V1Services) {
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
     this.#fingerprints = new PeerSupport(services, "fingerprintsHeaders");
+    this.#recordOwners = new PeerSupport(services, "readsRecordOwners", false);
   }
 
   /** Runs the handler of an operation, or returns the outcome of an earlier delivery. */
@@ -65,10 +77,26 @@ export class Deduplicator {
     const { call, key, sender } = keyed;
     // A password is ignored while authentication is off.
     const hasOwnRecords = sender.scope !== undefined || (this.#services.member.store.auth.enabled && sender.user !== "");
-    if (hasOwnRecords && !isRequestId(key)) call.context.dedup = await recordsOfCaller(sender);
+    if (!isRequestId(key)) {
+      const layout = hasOwnRecords ? await recordsOfCaller(sender, this.#recordOwners.lastKnown()) : singleRecord;
+      call.context.dedup = this.#withinShare(layout, call);
+    }
     const run = (): Promise<ApiReply> => this.#runInSession(keyed);
     if (!recordsReply) return run();
     return this.#repeatedRequests.handle({ session: await replySession(call, sender, key), policy: "reply", waitMs: 0, call, run }, false);
+  }
+
+  /** Applies the limit of record-space.ts to a layout, and logs when that limit is near. */
+  #withinShare(layout: DedupLayout, { context }: Call): DedupLayout {
+    const { member, host, onWarning } = this.#services;
+    const state = judgeRecords(member.store);
+    if (state === "ok") return layout;
+    const bytesMax = recordBytesMax(member.store);
+    if (host.monotonicMs() - this.#warnedAtMs[state] >= WARNING_INTERVAL_MS) {
+      this.#warnedAtMs[state] = host.monotonicMs();
+      onWarning?.(WARNINGS[state], { bytes: recordBytes(member.store), bytesMax });
+    }
+    return state === "full" ? withoutNewRecords(layout, context.store, bytesMax) : layout;
   }
 
   async #runUnrecorded(keyed: KeyedRequest): Promise<ApiReply> {

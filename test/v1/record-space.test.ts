@@ -1,0 +1,147 @@
+/** The size of the records of idempotency keys, and their share of the quota. */
+import { expect, test } from "vitest";
+import { AuthorisedMember } from "../../core/api/auth/authorised-member.ts";
+import { recordBytes } from "../../core/api/v1/idempotency/record-space.ts";
+import { DEDUP_PREFIX } from "../../core/recipes/dedup.ts";
+import { keysUnder, readOf } from "../../core/recipes/requests.ts";
+import type { SeenFacts } from "../../core/replica/member-facts.ts";
+import type { KeyValue } from "../../core/store/command.ts";
+import { versionBytes } from "../../core/store/mvcc/version.ts";
+import { signIn } from "../helpers/deployment.ts";
+import { V1Cluster } from "../helpers/v1-cluster.ts";
+
+const QUOTA_BYTES = 40_000;
+const UPGRADED = { readsRecordOwners: true } as SeenFacts;
+const ADDITIONS = [
+  ["POST", "/v1/queues/q", "job"],
+  ["POST", "/v1/topics/t", "event"],
+  ["POST", "/v1/counters/c", { add: 1 }],
+  ["POST", "/v1/limits/l/subject?limit=1000&per=1h", undefined],
+  ["PUT", "/v1/config/app/port", "80"],
+] as const;
+
+const recordsIn = ({ members }: V1Cluster): readonly KeyValue[] => members[0]!.store.range(readOf(keysUnder(DEDUP_PREFIX))).kvs;
+const bytesOf = (kvs: readonly KeyValue[]): number => kvs.reduce((sum, kv) => sum + versionBytes(kv), 0);
+
+function add(cluster: V1Cluster, key: string, member = 0, headers = {}): Promise<Response> {
+  return cluster.request("POST", "/v1/counters/c", { add: 1 }, { "idempotency-key": key, ...headers })(member);
+}
+
+/** Lets the first member learn what its peers report. */
+async function report(cluster: V1Cluster, facts: SeenFacts | undefined): Promise<void> {
+  cluster.facts = facts;
+  await cluster.time.sleep(5_000);
+  await add(cluster, `at ${cluster.time.now}`);
+}
+
+/** Sends new keys until one is refused. */
+async function fillShare(cluster: V1Cluster): Promise<Response> {
+  for (const { store } of cluster.members) Object.assign(store, { quotaBytes: QUOTA_BYTES });
+  for (let n = 0; ; n++) {
+    const reply = await add(cluster, `filler ${n}`);
+    if (!reply.ok) return reply;
+  }
+}
+
+test("a key takes one record once all members have reported that they read its owner, and two before", () =>
+  V1Cluster.run(async (cluster) => {
+    const recordsAdded = async (facts: SeenFacts | undefined): Promise<number> => {
+      await report(cluster, facts);
+      const before = recordsIn(cluster).length;
+      await add(cluster, `after ${before}`);
+      return recordsIn(cluster).length - before;
+    };
+    expect([await recordsAdded(undefined), await recordsAdded({} as SeenFacts), await recordsAdded(UPGRADED)]).toEqual([2, 2, 1]);
+  }));
+
+test("a single record answers the repeats of its owner, and does not suppress another caller", () =>
+  V1Cluster.run(async (cluster) => {
+    await report(cluster, UPGRADED);
+    const totals: unknown[] = [];
+    for (const member of [0, 1, 2])
+      for (const caller of [{}, signIn("root")]) totals.push(await (await add(cluster, "same", member, caller)).json());
+    expect(totals).toMatchObject([2, 3, 2, 3, 2, 3].map((value) => ({ value })));
+  }));
+
+test("at half of the quota, only additions with a new key are refused, until older keys expire", () =>
+  V1Cluster.run(async (cluster) => {
+    const sendAll = async (key: string | undefined, member: number) => {
+      const replies = [];
+      for (const [method, path, body] of ADDITIONS) {
+        const reply = await cluster.request(method, path, body, key === undefined ? {} : { "idempotency-key": key })(member);
+        replies.push({ ok: reply.ok, body: await reply.text() });
+      }
+      return replies;
+    };
+    const allOk = ADDITIONS.map(() => ({ ok: true }));
+    await report(cluster, UPGRADED);
+    const first = await sendAll("first", 0);
+    expect(first).toMatchObject(allOk);
+
+    const refusal = await fillShare(cluster);
+    expect(refusal.status).toBe(507);
+    expect(await refusal.json()).toMatchObject({
+      outcome: "none",
+      limit: "idempotencyKeys",
+      detail: expect.stringContaining("no space for a new idempotency key"),
+    });
+    expect(bytesOf(recordsIn(cluster)) / QUOTA_BYTES).toBeCloseTo(0.5, 1);
+
+    const revision = await cluster.sync();
+    for (const member of [0, 1]) {
+      expect(await sendAll("new", member)).toEqual(ADDITIONS.map(() => ({ ok: false, body: expect.stringContaining("idempotencyKeys") })));
+      expect(await sendAll("first", member)).toEqual(first);
+    }
+    expect((await add(cluster, "first", 0, signIn("root"))).status).toBe(507);
+    expect((await cluster.request("POST", "/v1/counters/c", { add: 2 }, { "idempotency-key": "first" })(0)).status).toBe(422);
+    expect(await cluster.sync()).toBe(revision);
+
+    const q = cluster.client();
+    expect(await sendAll(undefined, 1)).toMatchObject(allOk);
+    await q.queue("q").put("with a request ID");
+    await q.kv.put("a", "1", { idempotencyKey: "key-write" });
+    await q.withLock("deploy", async () => {});
+    await expect(q.queue("q").put("x", { idempotencyKey: "new" })).rejects.toMatchObject({
+      reason: "noSpace",
+      message: expect.stringContaining("idempotency key"),
+    });
+
+    const expiry = { kind: "leaseRevoke", id: recordsIn(cluster)[0]!.lease, term: 0 } as const;
+    await new AuthorisedMember(cluster.members[0]!, { user: "root" }).propose(expiry);
+    await cluster.lab.compact();
+    expect(await sendAll("new", 0)).toMatchObject(allOk);
+  }));
+
+test("beyond the share, a repeat is recognised by a member that lags, and in a full store", () =>
+  V1Cluster.run(async (cluster) => {
+    const put = (key: string, member: number) => cluster.request("POST", "/v1/queues/q", "job", { "idempotency-key": key })(member);
+    await fillShare(cluster);
+    await cluster.lag(2);
+    Object.assign(cluster.members[0]!.store, { quotaBytes: 10 * QUOTA_BYTES });
+    const first = await (await put("a", 0)).json();
+    expect(await (await put("a", 2)).json()).toEqual(first);
+    await cluster.whileFull(async () => {
+      for (const member of [0, 1]) expect([await (await put("a", member)).json(), (await put("b", member)).status]).toEqual([first, 507]);
+    });
+  }));
+
+test("a consumer that keeps returning a message does not fill the store with the records of its receipts", () =>
+  V1Cluster.run(
+    async (cluster) => {
+      const { store } = cluster.members[0]!;
+      const queue = cluster.client().queue("q");
+      await queue.configure({ maxDeliveries: 1_000 });
+      await queue.put("job");
+      Object.assign(store, { quotaBytes: QUOTA_BYTES });
+      for (let n = 0; n < 150; n++) await (await queue.take())[0]!.nack({ delay: 0 });
+      expect(bytesOf(recordsIn(cluster)) / QUOTA_BYTES).toBeCloseTo(0.5, 1);
+    },
+    { allow: ["queues:q:manage"] },
+  ));
+
+test("the estimate follows records of very different sizes", () =>
+  V1Cluster.run(async (cluster) => {
+    const q = cluster.client();
+    for (let n = 0; n < 300; n++) await q.counter(n % 3 === 0 ? "z".repeat(250) : `a${n % 50}`).add(1, { idempotencyKey: `${n}` });
+    expect(recordBytes(cluster.members[0]!.store) / bytesOf(recordsIn(cluster))).toBeCloseTo(1, 1);
+  }));
