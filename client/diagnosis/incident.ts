@@ -1,4 +1,5 @@
 /** Formats the report of `GET /v1/incident` as text, for `quorate doctor` and the console's download. It contains names, but no values. */
+import { type StoreSpace, spaceLines } from "./space.ts";
 
 /** The response of `GET /v1/incident`. Fields that were added after release 0.2 are optional. */
 export interface Incident {
@@ -54,6 +55,8 @@ export interface Incident {
   readonly jobs?: Listed<IncidentJob>;
   /** Their number in each namespace. Only administrators of the default store get it. */
   readonly namespaceJobs?: readonly { readonly namespace: string; readonly count: number }[];
+  /** Stores that are nearly full. Releases before 0.10 omit it. */
+  readonly space?: readonly StoreSpace[];
   /** Queues with dead letters. */
   readonly deadLetters?: Listed<{ readonly queue: string; readonly count: number }>;
   /** The namespaces in which something has failed. Absent if the report does not cover other namespaces. */
@@ -422,6 +425,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       if (!one.reachable || reachesMajority(incident)) return { what, state: stateOf(one), found };
       return { what, state: "warning" as const, found: `running, but without a majority; ${found}` };
     }),
+    ...(incident.space ?? []).flatMap(spaceLines),
     ...versionLines(incident),
     ...downLines(incident),
     ...unknownServiceLines(incident),

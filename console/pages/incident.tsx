@@ -26,6 +26,7 @@ import { CLUSTER, STORE } from "../base.ts";
 import { nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
+import { Space } from "../parts/cluster/space.tsx";
 import { diagnosed } from "../parts/cluster/diagnosis.ts";
 import { namespacesByOutage, splitDown, withOutages } from "../parts/cluster/outages.ts";
 import { Commands } from "../parts/commands.tsx";
@@ -165,6 +166,7 @@ function applicationProblems(report: Report): readonly string[] {
     revokedAppLines({ revokedApps: (report.revokedApps ?? []).filter((one) => (one.onlyJobs ?? false) === onlyJobs) });
   return [
     ...(down === undefined || down.count === 0 ? [] : [unusableText(down.count)]),
+    ...(report.space === undefined ? [] : [`${counted(report.space.length, "store is", "stores are")} short of space`]),
     ...unknownServiceLines(report).map(({ what }) => `callers ask for ${what}`),
     ...incompleteLines(report).map(({ what }) => `not all ${what} were examined`),
     ...(failing === undefined || failing.count === 0 ? [] : [failingText(failing.count)]),
@@ -248,6 +250,7 @@ function Details({ report }: { readonly report: Report }) {
           }}
         />
       )}
+      <Space of={report.space} />
       <UnusableServices title={`${counted(asked.count, "service is", "services are")} down`} list={asked} />
       <h2>Members</h2>
       <Members members={members} />

@@ -13,12 +13,7 @@ function two(seconds: number, large: number, largeName: string, small: number, s
   return `${Math.floor(seconds / large)} ${largeName}${rest === 0 ? "" : ` ${rest} ${smallName}`}`;
 }
 
-/** @returns text such as `3.2 MiB` or `70.4 GiB` */
-export function size(bytes: number): string {
-  if (bytes < 1024) return `${bytes} B`;
-  if (bytes < 1024 ** 2) return `${(bytes / 1024).toFixed(1)} KiB`;
-  return bytes < 1024 ** 3 ? `${(bytes / 1024 ** 2).toFixed(1)} MiB` : `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
-}
+export { size } from "../../client/diagnosis/space.ts";
 
 /** @returns text such as `1 key` or `3,012 keys` */
 export function counted(count: number, one: string, many = `${one}s`): string {

@@ -29,6 +29,7 @@ import { useLive } from "../keys/changes.ts";
 import type { ClusterState } from "./cluster.ts";
 import { diagnosis } from "./diagnosis.ts";
 import { namespacesByOutage, splitDown } from "./outages.ts";
+import { Space } from "./space.tsx";
 import { Failure, Nothing } from "../failure.tsx";
 import { Icon } from "../icon.tsx";
 import { type Instance, instanceIn } from "../recipes/instances.ts";
@@ -222,7 +223,8 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
   const { problems, report, isKnown, error } = useWork();
   const all = [...clusterProblems(cluster, diagnosis.value), ...problems].toSorted((a, b) => a.tone.localeCompare(b.tone));
   const notes = [...rotatedAppLines(report), ...expiringAppLines(report)].filter(({ state }) => state === "ok");
-  const isHealthy = all.length === 0 && cluster.alarms.length === 0 && isKnown && diagnosis.value !== undefined;
+  const isHealthy =
+    all.length === 0 && cluster.alarms.length === 0 && report.space === undefined && isKnown && diagnosis.value !== undefined;
   return (
     <section class="attention" aria-label="Needs attention">
       {isQuorateError(error) && error.reason === "permissionDenied" ? (
@@ -243,6 +245,7 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
         </ul>
       )}
       {all.length > SHOWN_MAX && <Nothing>and {counted(all.length - SHOWN_MAX, "more", "more")}</Nothing>}
+      <Space of={report.space} />
       {isKnown && NAMESPACE === undefined && hasNamespaces.value && report.namespaceFailures === undefined && (
         <Nothing>
           Other <Link to="namespaces">namespaces</Link> were not checked. Each reports its failures in its own overview.

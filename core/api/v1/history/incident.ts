@@ -10,6 +10,7 @@ import { type IncidentInput, incidentReport, memberOut } from "./incident-report
 import { expiringAppOut, reportApps, revokedAppOut, rotatedAppOut } from "./incident-apps.ts";
 import { jobOut, namespaceFailuresOut, namespaceJobsOut, reportJobs } from "./incident-jobs.ts";
 import { withOutages } from "./incident-outages.ts";
+import { reportSpace, spaceOut } from "./incident-space.ts";
 import { LISTED_MAX, NAMES_MAX, workOf } from "./incident-work.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
@@ -91,7 +92,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({
     brief: flagParam.describe(
-      "Judge only the cluster, and leave out `down`, `downCount`, `unknownServices`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps` and `revokedApps`.",
+      "Judge only the cluster, and leave out `down`, `downCount`, `unknownServices`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps`, `revokedApps` and `space`.",
     ),
   }),
   replies: {
@@ -155,6 +156,10 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(rotatedAppOut)
           .optional()
           .describe("Apps whose tokens from before a rotation are still valid, and until when."),
+        space: z
+          .array(spaceOut)
+          .optional()
+          .describe("What takes the space of stores that use over 80% of their quota, or of the share for idempotency keys."),
         upgradeHoldEndsAt: z
           .int()
           .optional()
@@ -202,6 +207,7 @@ const incident = operation("GET", "/v1/incident", () => ({
           ...(await workOf(services, caller, signal, peers)),
           ...(await reportJobs(services, caller, leader, peers)),
           ...(await reportApps(services, caller, peers)),
+          ...(await reportSpace(services, caller)),
         };
     return json(200, {
       ...report,
