@@ -1,17 +1,28 @@
 /**
- * Runs one of the suites in test/suites.ts: `quick`, or the one that `--mode` names. `--mode all` runs every test at full depth.
+ * Runs one of the suites in test/suites.ts: `quick`, or the one that `--mode` names. `--mode all` runs every test at full depth,
+ * and `--mode node` those that run on each supported version of Node.
  *
  * Without a mode, files or tests named on the command line are taken from all suites: `npm test -- test/cluster/members`. `VITEST_JSON` names a
  * file for an additional report in JSON, beside which test/progress-reporter.ts writes a `.progress` file.
  */
 import { availableParallelism, tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
 import { WAIT_TIMEOUT_MS } from "./test/helpers/wait-timeout.ts";
 import { ProgressReporter } from "./test/progress-reporter.ts";
-import { HAS_MATRIX_CASES, type Project, SUITES, type Suite, filesOf, projectOf, runsWithFetch, runsWithHono5 } from "./test/suites.ts";
+import {
+  HAS_MATRIX_CASES,
+  type Project,
+  SUITES,
+  type Suite,
+  filesOf,
+  filesOnEachNode,
+  projectOf,
+  runsWithFetch,
+  runsWithHono5,
+} from "./test/suites.ts";
 
 /** Whether the command line names files or tests. */
 function isSelective(): boolean {
@@ -23,6 +34,12 @@ function isSelective(): boolean {
 const LONG_RUNNING = /\/test\/(console\/console\.|operations\/routine|pack\/pack\.|upgrade\/rolling\.)/;
 
 const SETUP_FILES = ["measure-cpu", "stop-after-timeouts", "verify", "seed-properties"];
+
+/** Node has `using` and this class from version 24. */
+const PARSES_USING = "DisposableStack" in globalThis;
+
+/** Node's arguments to import a helper before the tests. */
+const preload = (helper: string): string[] => ["--import", new URL(`test/helpers/${helper}.ts`, import.meta.url).href];
 
 /** Starts long files first, and those that share a process last: they are short, so every core has work until the end. */
 class LongestFirst extends BaseSequencer {
@@ -37,9 +54,9 @@ class LongestFirst extends BaseSequencer {
  * The configuration of a suite.
  * @param options.native whether Node imports the sources itself, which takes a third less CPU than Vite's module runner, but ignores plugins
  */
-export function configOf(suite: Suite | "all", { native = true } = {}): ViteUserConfig {
+export function configOf(suite: Suite | "all" | "node", { native = true } = {}): ViteUserConfig {
   const selected = suite === "quick" && isSelective() ? "all" : suite;
-  const files = [...filesOf(selected), ...(selected === "matrix" ? HAS_MATRIX_CASES : [])];
+  const files = selected === "node" ? filesOnEachNode() : [...filesOf(selected), ...(selected === "matrix" ? HAS_MATRIX_CASES : [])];
   const onePerCore = { maxWorkers: availableParallelism(), sequence: { groupOrder: 1 } };
   const report = process.env["VITEST_JSON"];
   const project = (name: Project, options: TestProjectInlineConfiguration["test"] = {}): TestProjectInlineConfiguration => ({
@@ -49,6 +66,7 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
       include: files.filter((file) => projectOf(file) === name),
       experimental: { viteModuleRunner: !native || name === "vite", nodeLoader: false },
       ...options,
+      execArgv: [...(PARSES_USING ? [] : preload("compile-using")), ...(options.execArgv ?? [])],
     },
   });
   return defineConfig({
@@ -59,13 +77,13 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         project("hono 5", {
           // Vite's module runner resolves imports itself, and would load Hono 4 again.
           include: native && ["short", "all"].includes(selected) ? filesOf("all").filter(runsWithHono5) : [],
-          execArgv: ["--import", new URL("test/helpers/use-hono-5.ts", import.meta.url).href],
+          execArgv: preload("use-hono-5"),
           isolate: false,
           restoreMocks: true,
         }),
         project("fetch", {
           include: ["short", "all"].includes(selected) ? filesOf("all").filter(runsWithFetch) : [],
-          execArgv: ["--import", new URL("test/helpers/use-fetch.ts", import.meta.url).href],
+          execArgv: preload("use-fetch"),
         }),
         project("own process"),
         project("vite"),
@@ -83,6 +101,8 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
         // The default of five seconds is too short on a busy machine. Tests that expect a timeout pass `--command-timeout`.
         QUORATE_COMMAND_TIMEOUT: `${WAIT_TIMEOUT_MS / 2}ms`,
         ...(["matrix", "all"].includes(selected) && { QUORATE_TEST_MATRIX: "yes" }),
+        // For commands that tests run by name, such as `node` and `quorate`.
+        ...(suite === "node" && { PATH: [dirname(process.execPath), process.env["PATH"]].join(delimiter) }),
         ...(suite === "all" && { QUORATE_TEST_DEPTH: "full" }),
       },
       setupFiles: SETUP_FILES.map((name) => fileURLToPath(new URL(`test/helpers/${name}.ts`, import.meta.url))),
@@ -99,7 +119,8 @@ export function configOf(suite: Suite | "all", { native = true } = {}): ViteUser
 }
 
 export default defineConfig(({ mode }) => {
-  const suite = mode === "test" ? "quick" : [...SUITES, "all" as const].find((name) => name === mode);
-  if (suite === undefined) throw new Error(`--mode ${mode}: expected one of ${SUITES.join(", ")}, all`);
+  const modes = [...SUITES, "all", "node"] as const;
+  const suite = mode === "test" ? "quick" : modes.find((name) => name === mode);
+  if (suite === undefined) throw new Error(`--mode ${mode}: expected one of ${modes.join(", ")}`);
   return configOf(suite);
 });

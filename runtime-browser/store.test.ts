@@ -2,6 +2,7 @@
 /** Several pages of one origin in one process. Node supports Web Locks and BroadcastChannel like browsers. */
 import "fake-indexeddb/auto";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { WEB_LOCKS } from "../test/helpers/node-features.ts";
 import { type BrowserStore, openStore } from "./store.ts";
 
 let databases = 0;
@@ -25,7 +26,7 @@ async function open(): Promise<BrowserStore> {
 
 const text = async (reply: Promise<Response>): Promise<string> => (await reply).text();
 
-describe("pages that share a store", () => {
+describe.skipIf(WEB_LOCKS.isMissing)(`pages that share a store (${WEB_LOCKS.needs})`, () => {
   test("see the same keys, and only one of them runs the store", async () => {
     const [first, second] = [await open(), await open()];
     expect([first.isWriter, second.isWriter]).toEqual([true, false]);

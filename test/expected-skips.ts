@@ -19,6 +19,7 @@ const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
     reason: "the store supports the feature",
   },
   { test: /core\/store\/memory-state-storage\.test\.ts/, reason: "a storage in memory has no transactions and cannot be reopened" },
+  { test: /\(needs Node\.js [\d.]+( or [\d.]+)*\)/, reason: "this version lacks a feature of helpers/node-features.ts" },
 ];
 
 /** Whether CI may skip the test with this file and full name. */

@@ -7,9 +7,12 @@ import { IS_WINDOWS } from "./helpers/platform.ts";
 import { PROJECT_ROOT } from "./helpers/start-quorate.ts";
 import { tempDir } from "./helpers/temp-dir.ts";
 import { withSlashes } from "./helpers/with-slashes.ts";
-import { HAS_MATRIX_CASES, RULES, SUITES, filesOf, findTests, projectOf } from "./suites.ts";
+import nodeVersions from "./runtimes/node-versions/package.json" with { type: "json" };
+import { HAS_MATRIX_CASES, ON_EACH_NODE, RULES, SUITES, filesOf, filesOnEachNode, findTests, projectOf } from "./suites.ts";
 
 const CHECKS = ["npm run types", "npm run lint", "npm run format:check"];
+
+const ON_OLDEST_NODE = "npm run test:node -- oldest";
 
 const read = (path: string): string => readFileSync(join(PROJECT_ROOT, path), "utf8");
 
@@ -28,6 +31,12 @@ test("npm test checks the access to every operation", () => {
   expect(filesOf("quick")).toContain("test/auth/access.test.ts");
 });
 
+test("each version of Node runs the quick suite, and the tests of the transport, the gateway and the process", () => {
+  const transport = findTests("test/client/transport*.test.ts");
+  const expected = [...filesOf("quick"), ...transport, "test/runtimes/gateway.test.ts", "runtime-node/process.test.ts"];
+  expect(filesOnEachNode()).toEqual(expect.arrayContaining(expected));
+});
+
 test("the matrix suite runs every file that has cases for it", () => {
   const importers = filesOf("all").filter((file) => /^import .*helpers\/matrix\.ts/m.test(read(file)));
   expect(importers.toSorted()).toEqual(HAS_MATRIX_CASES.toSorted());
@@ -40,7 +49,7 @@ test("every browser has a core of its own", () => {
 });
 
 test("every pattern matches a file", () => {
-  expect(RULES.flatMap(([, patterns]) => patterns).filter((pattern) => findTests(pattern).length === 0)).toEqual([]);
+  expect([...RULES.flatMap(([, patterns]) => patterns), ...ON_EACH_NODE].filter((pattern) => findTests(pattern).length === 0)).toEqual([]);
 });
 
 test.each([...SUITES.filter((suite) => suite !== "quick"), "all"])("npm run test:%s exists and is documented", (suite) => {
@@ -69,8 +78,8 @@ testOfCi(".ci/run short runs the second command of README.md, the checks, the sm
   expect(traceCi("short")).toEqual([...second.split(" && "), ...CHECKS, ...smoke, "npm run test:short"]);
 });
 
-testOfCi(".ci/run begins with the short run, and then runs the integration tests", () => {
-  expect(traceCi()).toEqual([...traceCi("short"), "npm run test:integration"]);
+testOfCi(".ci/run begins with the short run, and then runs the tests on the oldest Node and the integration tests", () => {
+  expect(traceCi()).toEqual([...traceCi("short"), ON_OLDEST_NODE, "npm run test:integration"]);
 });
 
 test("the short run needs no Git history", () => {
@@ -81,8 +90,8 @@ test("the short run needs no Git history", () => {
 
 testOfCi("the workflows run each part of .ci/run for a change, and every suite at night", () => {
   const readMatrix = (name: string): string[] => /suite: \[(.*)\]/.exec(read(`.github/workflows/${name}.yml`))![1]!.split(", ");
-  const [first, ...parts] = readMatrix("ci");
-  expect(first).toBe("short");
+  const [first, second, ...parts] = readMatrix("ci");
+  expect([first, second]).toEqual(["short", "node"]);
   const shards = parts.map((_, n) => ["npm ci", `npm run test:integration -- --shard=${n + 1}/${parts.length}`]);
   expect(shards).not.toEqual([]);
   expect(parts.map((part) => traceCi(part))).toEqual(shards);
@@ -90,9 +99,17 @@ testOfCi("the workflows run each part of .ci/run for a change, and every suite a
   expect(readMatrix("nightly")).toEqual(SUITES.filter((suite) => suite !== "quick")); // the short run includes it
 });
 
+testOfCi(".ci/run matrix adds every other pinned version of Node", () => {
+  const others = Object.keys(nodeVersions.optionalDependencies).filter((name) => name !== "oldest");
+  const expected = ["npm ci", "npm run test:matrix", ...others.map((name) => `npm run test:node -- ${name}`)];
+  expect(traceCi("matrix").toSorted()).toEqual(expected.toSorted());
+});
+
 testOfCi("an argument of .ci/run selects one part", () => {
   expect(traceCi("quick")).toEqual(["npm ci", "npm test"]);
   expect(traceCi("checks")).toEqual(["npm ci", ...CHECKS]);
-  for (const suite of SUITES.slice(2)) expect(traceCi(suite)).toEqual(["npm ci", `npm run test:${suite}`]);
+  expect(traceCi("node")).toEqual(["npm ci", ON_OLDEST_NODE]);
+  const plainSuites = SUITES.slice(2).filter((suite) => suite !== "matrix");
+  for (const suite of plainSuites) expect(traceCi(suite)).toEqual(["npm ci", `npm run test:${suite}`]);
   for (const part of ["unknown", "integration 0/4", "integration 5/4", "quick 1/2"]) expect(() => traceCi(part)).toThrow("usage:");
 });

@@ -51,7 +51,7 @@ const REPETITIONS = [
 /** Integration tests that the matrix suite runs too, with more cases: see helpers/matrix.ts. */
 export const HAS_MATRIX_CASES: readonly string[] = [
   "test/deploy/recovery.test.ts",
-  ...["conformance", "members", "node-versions"].map((name) => `test/runtimes/${name}.test.ts`),
+  ...["conformance", "members"].map((name) => `test/runtimes/${name}.test.ts`),
   ...["jobs", "rolling", "surface"].map((name) => `test/upgrade/${name}.test.ts`),
 ];
 
@@ -143,6 +143,21 @@ export function filesOf(wanted: Suite | "all"): string[] {
     for (const file of patterns.flatMap(findTests)) if (!suites.has(file)) suites.set(file, suite);
   }
   return [...suites.keys()].filter((file) => wanted === "all" || suites.get(file) === wanted);
+}
+
+/** The tests of the client, the gateway and the server's process. With the quick suite, they run on other versions of Node too. */
+export const ON_EACH_NODE: readonly string[] = [
+  "test/client/*.test.ts",
+  "test/runtimes/{gateway,gateway-failures,node-versions}.test.ts",
+  "runtime-node/*.test.ts",
+  "runtime-node/{process,tls}/*.test.ts",
+  "adapters/{grpc,node-http,tcp-transport}/**/*.test.ts",
+];
+
+/** The files of `npm run test:node`. */
+export function filesOnEachNode(): string[] {
+  const others = ON_EACH_NODE.flatMap(findTests).filter((file) => !matches(file, CPU_BOUND));
+  return [...new Set([...filesOf("quick"), ...others])];
 }
 
 /** Tests that replace modules, or import the console's JSX, which only Vite's module runner can do. */

@@ -59,7 +59,7 @@ describe("tracked files", () => {
     expect(wanted.filter((name) => packages[`node_modules/${name}`] === undefined)).toEqual([]);
   });
 
-  // The tests and examples contain `using`, which the oldest supported Node cannot parse.
+  // The scripts for examples, fixtures and benchmarks contain `using`, which the oldest supported Node cannot parse.
   test.each(["linux x64", "linux arm64", "darwin x64", "darwin arm64", "win32 x64"])("make npm ci install Node 24 on %s", (platform) => {
     type Locked = Readonly<Record<string, { version: string; os?: string; cpu?: string; bin?: { node?: string } }>>;
     const { packages } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package-lock.json"), "utf8")) as { packages: Locked };

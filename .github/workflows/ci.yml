@@ -11,7 +11,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [short, integration 1/4, integration 2/4, integration 3/4, integration 4/4]
+        suite: [short, node, integration 1/4, integration 2/4, integration 3/4, integration 4/4]
     uses: ./.github/workflows/suite.yml
     with:
       suite: ${{ matrix.suite }}
@@ -77,7 +77,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, macos-latest, windows-latest]
-        node: [22, 24]
+        node: ["22.18", 24, latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 15
     steps:

@@ -1,4 +1,4 @@
-/** test/runtimes/node-versions.test.ts also runs this on the oldest Node, which has no `shouldUpgradeCallback` and replays the request. */
+/** `npm run test:node` also runs this on the oldest Node, which has no `shouldUpgradeCallback` and replays the request. */
 import { once } from "node:events";
 import { type Server, createServer } from "node:http";
 import { type AddressInfo, connect } from "node:net";

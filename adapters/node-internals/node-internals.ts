@@ -1,6 +1,6 @@
 /**
  * Everything that patches a socket's methods or uses an undocumented property of Node. Node may change these in any release, so
- * test/runtimes/node-versions.test.ts runs the tests of this folder on the oldest and the newest supported version.
+ * `npm run test:node` runs the tests of this folder on the oldest and the newest supported version.
  *
  * Replacement methods are shared between sockets where possible, because closures would cost memory per connection.
  */

@@ -3,6 +3,7 @@ import http from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { serveForTest } from "../../test/helpers/http-server.ts";
+import { ENV_PROXY } from "../../test/helpers/node-features.ts";
 import { HostGuard } from "./host-guard.ts";
 import { NodeOutbound } from "./node-outbound.ts";
 import { nodeProber } from "./node-prober.ts";
@@ -29,11 +30,14 @@ function push(hosts: string, url: string) {
   return outbound.send({ url: new URL(url), headers: {}, body: EMPTY, timeoutMs: 30_000 });
 }
 
-test.each(["app.test", "*.test"])("a push to a host that %s allows uses the proxy, whose refusal is no attempt", async (hosts) => {
-  const asked = await useProxy();
-  const error = "the proxy in HTTPS_PROXY refused the connection with HTTP 403";
-  expect([await push(hosts, "https://app.test/"), asked]).toEqual([{ status: null, error, isUnsent: true }, ["app.test:443"]]);
-});
+test.skipIf(ENV_PROXY.isMissing).each(["app.test", "*.test"])(
+  `a push to a host that %s allows uses the proxy, whose refusal is no attempt (${ENV_PROXY.needs})`,
+  async (hosts) => {
+    const asked = await useProxy();
+    const error = "the proxy in HTTPS_PROXY refused the connection with HTTP 403";
+    expect([await push(hosts, "https://app.test/"), asked]).toEqual([{ status: null, error, isUnsent: true }, ["app.test:443"]]);
+  },
+);
 
 test.each([
   ["app.test", "http://app.test/", "resolves to the loopback address"],

@@ -11,6 +11,7 @@ import { type OpenOptions, openStore } from "../../client/connect.ts";
 import { v1Wire } from "../../client/wire/v1.ts";
 import { Authority } from "../helpers/authority.ts";
 import { serveForTest } from "../helpers/http-server.ts";
+import { DEFAULT_CA_SETTER, ENV_PROXY } from "../helpers/node-features.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
 interface Dispatcher {
@@ -117,13 +118,17 @@ describe("a new process", () => {
     expect(connections).toBe(1);
   });
 
-  test("trusts tls.setDefaultCACertificates, and no other authority", async () => {
+  test.skipIf(DEFAULT_CA_SETTER.isMissing)(`trusts tls.setDefaultCACertificates (${DEFAULT_CA_SETTER.needs})`, async () => {
     const { url } = await serveForTest(nameTransport, tls);
     const trust = `process.getBuiltinModule("tls").setDefaultCACertificates([${JSON.stringify(readFileSync(authority.cert, "utf8"))}]);`;
-    expect(await Promise.all([run(url, {}, trust), run(url, {})])).toEqual(["node:http false", "unreachable false"]);
+    expect(await run(url, {}, trust)).toBe("node:http false");
   });
 
-  test("uses the proxy of NODE_USE_ENV_PROXY", async () => {
+  test("does not trust an unknown authority", async () => {
+    expect(await run((await serveForTest(nameTransport, tls)).url, {})).toBe("unreachable false");
+  });
+
+  test.skipIf(ENV_PROXY.isMissing)(`uses the proxy of NODE_USE_ENV_PROXY (${ENV_PROXY.needs})`, async () => {
     const { url } = await serveForTest(nameTransport, tls);
     const tunnels: string[] = [];
     const proxy = (await serveForTest(nameTransport)).on("connect", (request, socket) => {

@@ -2,7 +2,7 @@
  * A substitute for the storage of a Durable Object, based on `node:sqlite`. It runs the same SQL within this process, which makes tests
  * fast.
  */
-import { DatabaseSync, type StatementSync } from "node:sqlite";
+import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import type { SqlTransactions, SqlValue } from "../../adapters/durable-object-storage/sql-database.ts";
 
 export interface SqliteStorage extends SqlTransactions {
@@ -13,6 +13,14 @@ export interface SqliteStorage extends SqlTransactions {
   /** Makes the statement after the next `statements` ones throw an error instead of running. */
   failAfter(statements: number): void;
   close(): void;
+}
+
+/** Older versions of `node:sqlite` bind a view of an empty buffer as NULL, but not an empty view of a longer one. */
+const EMPTY_BLOB = new Uint8Array(new ArrayBuffer(1), 0, 0);
+
+function toBinding(value: SqlValue): SQLInputValue {
+  if (!(value instanceof ArrayBuffer)) return value;
+  return value.byteLength === 0 ? EMPTY_BLOB : new Uint8Array(value);
 }
 
 /** @param path path of the database; by default it is in memory */
@@ -28,7 +36,7 @@ export function sqliteStorage(path = ":memory:"): SqliteStorage {
     statements++;
     let statement = prepared.get(query);
     if (statement === undefined) prepared.set(query, (statement = database.prepare(query)));
-    const rows = statement.all(...bindings.map((value) => (value instanceof ArrayBuffer ? new Uint8Array(value) : value)));
+    const rows = statement.all(...bindings.map(toBinding));
     for (const row of rows) {
       for (const [name, value] of Object.entries(row)) {
         if (value instanceof Uint8Array) row[name] = value.buffer.slice(value.byteOffset, value.byteOffset + value.byteLength) as never;

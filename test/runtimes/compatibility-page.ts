@@ -51,6 +51,15 @@ Each test case in the table is a sequence of requests and responses recorded fro
 `;
 
 const STATEMENT = `
+## Versions of Node
+
+Quorate needs Node.js 22.18+ or 24.3+. Some of these versions lack a feature of Node itself:
+
+- [A proxy](../operations/deployment.md#behind-a-proxy) with \`NODE_USE_ENV_PROXY\` needs Node.js 22.21 or 24.5.
+- \`tls.setDefaultCACertificates\` needs Node.js 22.19 or 24.5. \`NODE_EXTRA_CA_CERTS\` works on all versions.
+- Running the store for browsers in a test needs Node.js 24.5, for Web Locks.
+- Node.js 22 cannot parse \`using\` and \`await using\`. Compile such a program with TypeScript or a bundler, or release the resource in \`finally\`.
+
 ## Deno
 
 In a clone of the repository, run \`npm ci\` and then \`deno task start\`. Add server flags directly, without \`--\`. \`deno task dev\` also restarts the server when a source file changes. Members on Deno and on Node can be in the same cluster.

@@ -4,6 +4,7 @@ import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { freePort } from "../../../test/helpers/free-port.ts";
 import { serveForTest } from "../../../test/helpers/http-server.ts";
+import { ENV_PROXY } from "../../../test/helpers/node-features.ts";
 import { startQuorateWorker, workerd } from "../../../test/helpers/start-quorate-worker.ts";
 import { startQuorate } from "../../../test/helpers/start-quorate.ts";
 import { untilTrue } from "../../../test/helpers/until-ready.ts";
@@ -64,7 +65,7 @@ test("a website on the machine of a stopped member is not used, and gets no pass
   expect(printed.mock.calls).toEqual([[expect.stringContaining("is not that of a store")]]);
 });
 
-test("behind a proxy, the ports are tried through it", async () => {
+test.skipIf(ENV_PROXY.isMissing)(`behind a proxy, the ports are tried through it (${ENV_PROXY.needs})`, async () => {
   const proxy = await serveForTest(({ url }, response) =>
     url === "http://store.test/version" ? response.end('{"etcdserver":"3.7.0"}') : response.writeHead(502).end(),
   );
