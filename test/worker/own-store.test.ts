@@ -75,7 +75,9 @@ describe.skipIf(workerd === undefined)("a Worker's own store (skipped where work
       const shop = (await new StoreAt(node.url).secure("secret")).in("shop");
       const atNode = (path = ""): string[] => ["--endpoints", node.url + path, "--user", "root:secret"];
 
-      await run("jobs", "pause", ...atWorker());
+      expect(await run("jobs", "pause", ...atNode())).toContain("add /ns/NAME");
+      expect(await run("jobs", "resume", ...atNode("/ns/mistyped"))).toBe("The jobs of this store are not paused\n");
+      expect(await run("jobs", "pause", ...atWorker())).not.toContain("Warning");
       await remind("bob");
       await run("snapshot", "save", snapshot, ...atWorker());
       expect(await run("namespace", "restore", "shop", snapshot, "--from", "default", "--app", ...atNode())).toContain("jobs resume");
@@ -85,6 +87,7 @@ describe.skipIf(workerd === undefined)("a Worker's own store (skipped where work
       await run("jobs", "resume", ...atNode("/ns/shop"));
       await untilKey(shop, "reminded/bob");
       await expectStopped(owner());
+      await run("namespace", "delete", "default", "--yes", ...atWorker());
 
       await run("jobs", "pause", ...atNode("/ns/shop"));
       await remind("eve");
