@@ -1,4 +1,6 @@
 /** `fetch` decompresses a body, but keeps the headers of the compressed one. Nobody could read such a response if a gateway returned it. */
+import { isNode } from "../transport/node/modules.ts";
+import { isAtLeast } from "../transport/send-once.ts";
 
 /** Lets `fetch` offer the encodings that it can decode, instead of those of a forwarded request. */
 export function resetAcceptEncoding(headers: Headers): void {
@@ -38,5 +40,13 @@ function decodedEncodings(sent: Headers): readonly string[] {
   const isWorker = "WebSocketPair" in globalThis;
   const wantsOriginal = sent.has("range") || sent.get("accept-encoding") === "identity";
   if (isDeno && wantsOriginal) return [];
-  return isDeno || isWorker ? ["gzip", "br"] : ["gzip", "x-gzip", "br", "deflate", "zstd"];
+  if (isDeno || isWorker) return ["gzip", "br"];
+  return ["gzip", "x-gzip", "br", "deflate", ...(lacksZstd() ? [] : ["zstd"])];
+}
+
+/** Node's `fetch` decompresses zstd only since undici 7.11, which came with Node 24.4. */
+function lacksZstd(): boolean {
+  const { process } = globalThis as { readonly process?: { readonly versions?: { readonly undici?: string } } };
+  const undici = isNode() ? process?.versions?.undici : undefined;
+  return undici !== undefined && !isAtLeast(undici, [7, 11]);
 }

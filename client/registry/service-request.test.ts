@@ -16,3 +16,10 @@ test("in the edge runtime of Next.js, only a streamed body keeps its Content-Len
   expect(await sentLength(3)).toBeNull();
   expect(await sentLength(BUFFERED_BYTES_MAX + 1)).toBe(`${BUFFERED_BYTES_MAX + 1}`);
 });
+
+test("a gateway streams a large OPTIONS request, and does not take it for repeatable", async () => {
+  const prepare = (bytes: number): ReturnType<typeof prepareRequest> =>
+    prepareRequest("/", { method: "OPTIONS", body: "a".repeat(bytes) }, { custom: undefined, gateway: {} });
+  expect(await prepare(3)).toMatchObject({ isSafe: true, upload: undefined });
+  expect(await prepare(BUFFERED_BYTES_MAX + 1)).toMatchObject({ isSafe: false, upload: expect.anything() });
+});

@@ -19,6 +19,7 @@ export interface PreparedRequest {
   readonly url: URL;
   readonly init: RequestInit & { readonly headers: Headers };
   readonly signal: AbortSignal | undefined;
+  /** Whether it changes nothing, and its body can be sent any number of times. */
   readonly isSafe: boolean;
   /** Whether the caller has asked for an error instead of a redirect. */
   readonly refusesRedirects: () => boolean;
@@ -51,8 +52,9 @@ export async function prepareRequest(
   const isLarge = (statedLength(headers) ?? 0) > BUFFERED_BYTES_MAX;
   // Firefox has no `body` on a request.
   const upload = !dropsBody && request.body ? new Upload(request.body, signal, isLarge) : undefined;
-  // A read may go to two instances at once.
-  const bytesMax = !isSafe && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
+  // A read may go to two instances at once. But anyone can send a gateway an OPTIONS request of any size.
+  const needsWholeBody = isSafe && options.gateway === undefined;
+  const bytesMax = !needsWholeBody && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
   const body = forbidsBody(method) && upload === undefined ? null : await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
   // The edge runtime of Next.js appends the length of a buffer to this header, and then refuses the result.
   if (body !== undefined && "EdgeRuntime" in globalThis) headers.delete("content-length");
@@ -60,7 +62,8 @@ export async function prepareRequest(
   const redirect = options.gateway ? "manual" : redirectMode(request, isSafe);
   const refusesRedirects = (): boolean => request.redirect === "error";
   const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
-  return { url, init, signal, isSafe, refusesRedirects, upload: body === undefined ? upload : undefined };
+  const isStreamed = body === undefined;
+  return { url, init, signal, isSafe: isSafe && !isStreamed, refusesRedirects, upload: isStreamed ? upload : undefined };
 }
 
 /** A write does not follow redirects: a connection refused after one would look as if it had not been sent. */

@@ -107,7 +107,7 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
     const connection = new AbortController();
     const unanswered = new Map(batch.entries());
     for (const [index, { signal }] of unanswered)
-      whenAborted(signal, () => unanswered.delete(index) && unanswered.size === 0 && connection.abort());
+      whenAborted(signal, () => unanswered.delete(index) && unanswered.size === 0 && connection.abort(signal.reason));
     let response: StoreResponse;
     try {
       const body = `{"calls":[${batch.map(({ message }) => message).join()}]}`;

@@ -2,7 +2,7 @@
 import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { AsOf, Host } from "../../core/recipes/client-port.ts";
 import { isOutOfSubrequests, isTransient } from "../../core/recipes/retry.ts";
-import { unlessAborted } from "../../core/recipes/scope.ts";
+import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
 import { callOf } from "../wire/calls.ts";
 import { forgetLostRevision } from "../wire/monotonic-reads.ts";
 import type { Call, HttpRequest, HttpWire, OperationStore } from "../wire/wire.ts";
@@ -15,6 +15,7 @@ import type { CallResponse, ProcessBatches, StoreResponse } from "./process-batc
 import { acrossRequests, isWorker } from "./request-context.ts";
 import type { Sender } from "./retried-call.ts";
 import { sendOnce } from "./send-once.ts";
+import { connectInBackground } from "./slow-connections.ts";
 import type { StoreClock } from "./store-clock.ts";
 import type { TokenSource } from "./token-source.ts";
 import { uncached } from "./uncached.ts";
@@ -115,7 +116,14 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
   };
 
   const exchange: Sender["exchange"] = async (endpoint, call, used, signal, onHeartbeat) => {
-    const response = await send(transmitFor(call, onHeartbeat), endpoint, call, used, signal);
+    let response: CallResponse;
+    try {
+      response = await send(transmitFor(call, onHeartbeat), endpoint, call, used, signal);
+    } catch (error) {
+      const mayLackConnection = isTimeout(signal.reason) && !call.waitMs && !hasCustomFetch;
+      if (mayLackConnection) connectInBackground(host, endpoint, (over) => probe(endpoint, over));
+      throw error;
+    }
     const result = decodeResponse(call, endpoint.url, response, await response.text());
     // etcd reports the revision only in the body.
     const { revision = 0 } = Object(result) as Partial<AsOf>;

@@ -86,7 +86,8 @@ function withStreamedBody(init: RequestInit): RequestInit {
   return { ...init, headers, body: new ReadableStream({ pull }, { highWaterMark: 0 }) };
 }
 
-function isAtLeast(version: string | undefined, least: readonly number[]): boolean {
+/** Whether a version such as `1.2.3` is at least the one with these numbers. */
+export function isAtLeast(version: string | undefined, least: readonly number[]): boolean {
   const parts = version?.split(".") ?? [];
   const differences = least.map((part, at) => Number.parseInt(parts[at] ?? "0", 10) - part);
   return (differences.find((difference) => difference !== 0) ?? 0) >= 0;

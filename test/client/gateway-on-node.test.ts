@@ -1,9 +1,9 @@
 /** What a program sees of a response that a gateway forwards with `node:http`. test/runtimes/gateway.test.ts checks what its caller gets. */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { once } from "node:events";
 import type { RequestListener, ServerResponse } from "node:http";
-import { setFlagsFromString } from "node:v8";
-import { runInNewContext } from "node:vm";
-import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { promisify } from "node:util";
+import { brotliCompressSync, deflateRawSync, deflateSync, gunzip, gzipSync, zstdCompressSync } from "node:zlib";
 import { getRequestListener } from "@hono/node-server";
 import { Hono } from "hono";
 import { cors } from "hono/cors";
@@ -11,6 +11,7 @@ import { prettyJSON } from "hono/pretty-json";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connect } from "../../client/all.ts";
 import type { GatewayOptions } from "../../client/registry/gateway/headers.ts";
+import { collectGarbage } from "../helpers/collect-garbage.ts";
 import { serveForTest } from "../helpers/http-server.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -76,12 +77,58 @@ test("a download that is not read is not kept in memory", async () => {
   expect((await response.arrayBuffer()).byteLength).toBe(count * chunk.length);
 });
 
+test("a compressed download that is not read is not decompressed into memory", async () => {
+  const [member, count] = [gzipSync(Buffer.alloc(1 << 20), { level: 0 }), 64];
+  let sent!: ServerResponse;
+  const instance: RequestListener = (_, one) => {
+    sent = one.writeHead(200, { "content-encoding": "gzip" });
+    for (let at = 0; at < count; at++) sent.write(member);
+    sent.end();
+  };
+  const reader = (await forward(instance, undefined, {})).body!.getReader();
+  let bytes = (await reader.read()).value!.length;
+  // Each of these decompresses as much as the download would, in the same pool of threads.
+  for (let at = 0; at < 2 * count; at++) await promisify(gunzip)(member);
+  expect(sent.writableFinished).toBe(false);
+  for (let next = await reader.read(); !next.done; next = await reader.read()) bytes += next.value.length;
+  expect(bytes).toBe(count << 20);
+});
+
+test("finished requests are not retained through AsyncLocalStorage, although their connections are kept", async () => {
+  const server = await serveForTest((_, sent) => sent.end(Buffer.alloc(200_000)));
+  server.keepAliveTimeout = 600_000;
+  const { services } = connect(store.url);
+  await services.announce("retained", "one", { url: server.url });
+  const send = services.fetch("retained", { gateway: true });
+  await (await send("/")).arrayBuffer(); // what a process sets up only once may belong to its first request
+  const storage = new AsyncLocalStorage<{ response?: Response }>();
+  const contexts: WeakRef<object>[] = [];
+  const handle = async (): Promise<void> => {
+    const context = storage.getStore()!;
+    contexts.push(new WeakRef(context));
+    context.response = await send("/");
+    await context.response.arrayBuffer();
+  };
+  await Promise.all(Array.from({ length: 20 }, () => storage.run({}, handle)));
+  await expect.poll(() => (collectGarbage(), contexts.filter((context) => context.deref()).length)).toBe(0);
+});
+
 test("a response that the program drops frees its connection", async () => {
-  setFlagsFromString("--expose-gc");
-  const collectGarbage = runInNewContext("gc") as () => void;
   let sent!: ServerResponse;
   await forward((_, one) => void (sent = one).write("the start")).then(({ status }) => status);
   await expect.poll(() => (collectGarbage(), sent.closed)).toBe(true);
+});
+
+test.each([
+  ["node:http", undefined],
+  ["fetch", { cache: "reload" }],
+] as const)("without the option compressed, a gateway with %s asks for no compression, so an ETag stays strong", async (_, init) => {
+  const instance: RequestListener = ({ headers }, sent) => {
+    const compresses = headers["accept-encoding"]?.includes("gzip") ?? true;
+    sent.writeHead(200, { etag: '"1"', ...(compresses && { "content-encoding": "gzip" }) }).end(compresses ? GZIPPED : JSON_TEXT);
+  };
+  const response = await forward(instance, init, {});
+  expect([response.headers.get("etag"), await response.text()]).toEqual(['"1"', JSON_TEXT]);
 });
 
 test("without the option compressed, middleware can read and replace a compressed response", async () => {

@@ -29,6 +29,7 @@ const forward = (init: RequestInit = {}, options: ServiceFetchOptions = {}): Pro
   client.q.services.fetch("api", { gateway: true, zone: "eu", ...options })(new Request("https://shop.test/a/b", init));
 const textOf = (call: Promise<Response>): Promise<string> => store.run(call.then((response) => response.text()));
 
+const NO_COMPRESSION = { "accept-encoding": "identity;q=1" };
 const CLAIMED = {
   forwarded: "host=other.test",
   "x-forwarded-host": "other.test",
@@ -49,7 +50,7 @@ test.each([
   [false, CLAIMED],
 ])("the forwarded headers with gateway: %j", async (gateway, expected) => {
   store.serve(NEAR, ({ headers }) => Response.json(Object.fromEntries(headers)));
-  expect(JSON.parse(await textOf(forward({ headers: CLAIMED }, { gateway })))).toEqual(expected);
+  expect(JSON.parse(await textOf(forward({ headers: CLAIMED }, { gateway })))).toEqual({ ...expected, ...(gateway && NO_COMPRESSION) });
 });
 
 test.each([
@@ -77,8 +78,8 @@ test("a redirect to another name of the instance's own machine stays at the gate
 });
 
 test("a call with only a path names no public host", async () => {
-  store.serve(NEAR, ({ headers }) => Response.json([...headers]));
-  expect(await textOf(client.q.services.fetch("api", { gateway: true, zone: "eu" })("/a"))).toBe("[]");
+  store.serve(NEAR, ({ headers }) => Response.json(Object.fromEntries(headers)));
+  expect(await textOf(client.q.services.fetch("api", { gateway: true, zone: "eu" })("/a"))).toBe(JSON.stringify(NO_COMPRESSION));
 });
 
 test("a gateway answers 503 without a list or an instance, and 502 without a response", async () => {

@@ -7,6 +7,11 @@ import { publicResponse } from "./public-response.ts";
 const CONDITIONS = ["if-match", "if-modified-since", "if-none-match", "if-range", "if-unmodified-since"];
 /** An entry of `Accept-Encoding` that workerd can decompress for `text()`. */
 const KNOWN_TO_WORKERS = /^(gzip|br|identity)\s*(;|$)/i;
+/**
+ * `fetch` would decompress a response, which then loses the strong ETag that `If-Match` needs. With the plain word, Deno would not
+ * decompress a response that is compressed all the same.
+ */
+const NO_COMPRESSION = "identity;q=1";
 
 /** workerd decompresses a body only if the program reads it, and compresses whatever it sends with a `Content-Encoding`. */
 const keepsEncoding = (isCustom: boolean): boolean => !isCustom && "WebSocketPair" in globalThis;
@@ -14,10 +19,12 @@ const keepsEncoding = (isCustom: boolean): boolean => !isCustom && "WebSocketPai
 /** Returns the headers to pass to `fetch`. @param isCustom whether that is the program's own function */
 export function headersForFetch(forwarded: Headers, isCustom: boolean): Headers {
   const headers = new Headers(forwarded);
-  resetAcceptEncoding(headers);
   if (keepsEncoding(isCustom)) {
+    resetAcceptEncoding(headers);
     const accepted = (forwarded.get("accept-encoding") ?? "").split(/\s*,\s*/).filter((entry) => KNOWN_TO_WORKERS.test(entry));
     if (accepted.length > 0) headers.set("accept-encoding", accepted.join(", "));
+  } else {
+    headers.set("accept-encoding", NO_COMPRESSION);
   }
   // Node would add `no-cache`, to which servers such as Express never answer 304. Its option against that enables the cache of Next.js.
   const getsNoCache = isNode() && !headers.has("cache-control") && CONDITIONS.some((name) => headers.has(name));

@@ -1,4 +1,5 @@
 /** Forwards a request with `node:http`, which leaves headers and bodies as they are. */
+import { encodingsOf } from "../../transport/node/decompression.ts";
 import { type Outgoing, exchange } from "../../transport/node/exchange.ts";
 import { mayBypassFetch } from "../../transport/node/untouched-fetch.ts";
 import { type PreparedRequest, statedLength } from "../service-request.ts";
@@ -30,14 +31,15 @@ export async function forwardThroughNode(
     const headers = new Headers();
     for (let at = 0; at < rawHeaders.length; at += 2) headers.append(rawHeaders[at]!, rawHeaders[at + 1]!);
     const hasBody = method !== "HEAD" && allowsBody(status);
+    if (!hasBody) received.close(); // Node expects a body after status 205
     // Middleware that replaces a body keeps its headers, so by default they must not state an encoding.
-    if (!compressed && /^(x-)?gzip$/i.test(headers.get("content-encoding") ?? "")) {
+    const encodings = compressed ? [] : encodingsOf(headers.get("content-encoding"));
+    if (encodings.length > 0) {
       describeDecoded(headers);
-      const body = hasBody ? received.stream().pipeThrough(new DecompressionStream("gzip")) : null;
-      return publicResponse({ status, statusText, headers, body }, route);
+      return publicResponse({ status, statusText, headers, body: hasBody ? received.stream(encodings) : null }, route);
     }
     // A stream costs more than the rest of a small response.
-    const body = hasBody ? (received.arrived() ?? received.stream()) : null;
+    const body = hasBody ? (received.arrived() ?? received.stream([])) : null;
     const response = publicResponse({ status, statusText, headers, body }, route);
     return hasBody && headers.has("content-encoding") ? withReadableText(response) : response;
   } catch (error) {
@@ -48,8 +50,8 @@ export async function forwardThroughNode(
 
 function contentOf({ init, upload }: PreparedRequest, keepsEncoding: boolean): Pick<Outgoing, "headers" | "body"> {
   const headers = Object.fromEntries(init.headers);
-  const wantsOriginal = "range" in headers || headers["accept-encoding"] === "identity";
-  if (!keepsEncoding) headers["accept-encoding"] = wantsOriginal ? "identity" : "gzip";
+  // A response that had to be decompressed would lose its strong ETag, which `If-Match` needs.
+  if (!keepsEncoding) headers["accept-encoding"] = "identity";
   if (upload === undefined) return { headers, body: init.body ? new Uint8Array(init.body as ArrayBuffer) : undefined };
   const length = statedLength(init.headers);
   if (length === undefined) delete headers["content-length"];

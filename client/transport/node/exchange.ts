@@ -3,12 +3,16 @@
  * decompresses nothing, and never repeats or redirects a request. Its timeouts and errors are those of `fetch`: see never-sent.ts.
  */
 import { whenAborted } from "../../../core/recipes/when-aborted.ts";
-import { agentFor, closeUnusedSince, noteLifetime, untilPolled } from "./connections.ts";
-import { type ClientRequest, type IncomingMessage, builtIn } from "./modules.ts";
+import { closeUnusedSince, hasKept, keepAfter, takeKept, untilPolled } from "./kept-connections.ts";
+import { type ClientRequest, type IncomingMessage, type Socket, builtIn } from "./modules.ts";
+import { newConnection } from "./new-connections.ts";
+import { errTimeout } from "./open-socket.ts";
 import { ReceivedBody } from "./received-body.ts";
 
-const CONNECT_MS = 10_000;
 const SILENCE_MS = 300_000;
+
+/** How many connections have had their response, and will be kept once their last write is confirmed. */
+let unconfirmedWrites = 0;
 
 export interface Outgoing {
   readonly method: string;
@@ -25,79 +29,85 @@ export interface Received {
 
 /** Only for use if `mayBypassFetch`. @throws TypeError whose cause is the error of the connection; the signal's reason */
 export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> {
-  const { body, signal } = outgoing;
-  await untilPolled();
+  const { origin } = url;
+  const signal = outgoing.signal ?? undefined;
+  if (hasKept(origin) || unconfirmedWrites > 0) await untilPolled();
   signal?.throwIfAborted();
-  const { request, closeOthers } = openRequest(url, outgoing);
+  const kept = takeKept(origin);
+  const socket = kept ?? (await newConnection(origin, signal));
+  const startMs = Date.now();
+  try {
+    return await exchangeOn(socket, url, outgoing);
+  } catch (error) {
+    socket.destroy();
+    if (kept !== undefined) closeUnusedSince(origin, startMs);
+    throw error;
+  }
+}
+
+/** Uses an open connection until the response has ended, and then keeps or closes it. */
+function exchangeOn(socket: Socket, url: URL, outgoing: Outgoing): Promise<Received> {
+  const { body, signal } = outgoing;
   return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const request = requestOn(socket, url, outgoing);
     let received: ReceivedBody | undefined;
-    let connectTimer: ReturnType<typeof setTimeout> | undefined;
+    /** Once the request is over, the connection may belong to another. */
+    let isOver = false;
+    // Not `request.destroy`, which would drop the unread part of a response that has arrived.
+    const close = (): void => void (isOver || socket.destroy());
     const stop = (error: unknown): void => {
-      if (received === undefined && request.reusedSocket) closeOthers();
       reject(error as Error);
       received?.fail(error);
-      request.destroy();
+      close();
     };
     const fail = (cause: unknown): void => stop(new TypeError(received ? "terminated" : "fetch failed", { cause }));
+    const timeOut = (): void => fail(errTimeout(`UND_ERR_${received ? "BODY" : "HEADERS"}_TIMEOUT`, `no data from ${url.host}`));
     const unlink = whenAborted(signal ?? undefined, () => stop(signal!.reason));
-    const send = (): void => {
-      clearTimeout(connectTimer);
-      if (body === undefined || ArrayBuffer.isView(body)) request.end(body);
-      else upload(body, request).catch(fail);
-    };
 
-    request.on("socket", (socket) => {
-      if (request.reusedSocket) return send();
-      // Nothing is written before that, so that a failed handshake is not reported as a failed write.
-      socket.once(url.protocol === "https:" ? "secureConnect" : "connect", send);
-      connectTimer = setTimeout(() => fail(errTimeout("UND_ERR_CONNECT_TIMEOUT", `no connection to ${url.host}`)), CONNECT_MS);
-    });
+    socket.setTimeout(SILENCE_MS);
+    socket.on("timeout", timeOut);
     request.on("response", (message) => {
-      const { socket } = message;
-      received = new ReceivedBody(message, () => request.destroy());
+      received = new ReceivedBody(message, close);
       message.on("end", () => {
-        noteLifetime(socket, message);
         unlink(); // a caller that aborts when it is done would close a connection that can be kept
-        if (!request.writableFinished) void closeUnlessSent(request);
+        socket.once("free", () => keepAfter(url.origin, socket, message));
+        if (!request.writableFinished) void closeUnlessSent(request, close);
       });
       resolve({ message, body: received });
     });
-    request.on("timeout", () => fail(errTimeout(`UND_ERR_${received ? "BODY" : "HEADERS"}_TIMEOUT`, `no data from ${url.host}`)));
-    // After the headers, the response itself reports whether it is incomplete.
-    request.on("error", (error) => received ?? fail(error));
+    // After the headers, the response itself reports whether it is incomplete. The socket may have failed before the request listened.
+    request.on("error", (error) => received ?? fail(socket.errored ?? error));
     request.on("close", () => {
+      isOver = true;
       unlink();
-      clearTimeout(connectTimer);
+      socket.off("timeout", timeOut);
       if (received === undefined) fail(new Error("the connection was closed without a response"));
     });
+    if (body === undefined || ArrayBuffer.isView(body)) request.end(body);
+    else upload(body, request).catch(fail);
   });
 }
 
 /** Ends an upload for which the server has not waited. TLS confirms a write only after the next poll, which may bring the response first. */
-async function closeUnlessSent(request: ClientRequest): Promise<void> {
-  if (request.writableEnded) await untilPolled();
-  if (!request.writableFinished) request.destroy();
+async function closeUnlessSent(request: ClientRequest, close: () => void): Promise<void> {
+  if (request.writableEnded) {
+    unconfirmedWrites++;
+    await untilPolled();
+    unconfirmedWrites--;
+  }
+  if (!request.writableFinished) close();
 }
 
-/** @returns also a function that closes the connections which stay idle during the request */
-function openRequest(url: URL, { method, headers: given, body }: Outgoing): { request: ClientRequest; closeOthers: () => void } {
-  const scheme = url.protocol === "https:" ? "https" : "http";
-  const address = { host: url.hostname.replace(/^\[|\]$/g, ""), port: url.port || (scheme === "https" ? "443" : "80") };
-  const headers = framed(given, body);
-  const path = url.pathname + url.search;
-  const agent = agentFor(scheme, address);
+function requestOn(socket: Socket, url: URL, { method, headers, body }: Outgoing): ClientRequest {
   // Not `http.request`, which libraries wrap to send everything through their proxy.
-  const request = new (builtIn("http").ClientRequest)({
-    ...address,
-    protocol: url.protocol,
+  return new (builtIn("http").ClientRequest)({
     method,
-    path,
-    headers,
-    agent,
-    timeout: SILENCE_MS,
+    path: url.pathname + url.search,
+    // Without an agent, Node would ask the server to close the connection.
+    headers: { host: url.host, connection: "keep-alive", ...framed(headers, body) },
+    createConnection: () => socket,
   });
-  const startMs = Date.now();
-  return { request, closeOthers: () => closeUnusedSince(agent, address, startMs) };
 }
 
 /** States how the body ends. A length that differs from it would corrupt the next request on the connection. */
@@ -117,5 +127,3 @@ async function upload(body: ReadableStream<Uint8Array>, request: ClientRequest):
     await new Promise<void>((resolve) => request.write(value, resolve));
   }
 }
-
-const errTimeout = (code: string, what: string): Error => Object.assign(new Error(`timeout: ${what}`), { code });

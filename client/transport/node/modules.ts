@@ -1,20 +1,25 @@
 /** Node's built-in modules, without an import, which would break bundles for other runtimes. The types are the parts that are used. */
 
+/** The callback of a write. */
+export type WriteDone = (error?: (Error & { readonly code?: string }) | null) => void;
+
 export interface Socket {
   readonly writable: boolean;
   readonly readableEnded: boolean;
+  readonly destroyed: boolean;
+  readonly errored: Error | null;
+  _httpMessage: unknown;
+  _write: (chunk: unknown, encoding: string, done: WriteDone) => void;
+  _writev: (chunks: unknown, done: WriteDone) => void;
+  on(event: string, listener: (bytes: Uint8Array) => void): void;
   once(event: string, listener: () => void): void;
-  emit(event: string): void;
+  off(event: string, listener: () => void): void;
   setKeepAlive(enable: boolean, delayMs: number): void;
+  setNoDelay(enable: boolean): void;
   setTimeout(ms: number): void;
+  ref(): void;
   unref(): void;
-  destroy(): void;
-}
-
-export interface Agent {
-  readonly freeSockets: Readonly<Record<string, readonly Socket[] | undefined>>;
-  getName(options: { readonly host: string; readonly port: string }): string;
-  keepSocketAlive(socket: Socket): boolean;
+  destroy(error?: Error): void;
 }
 
 export interface IncomingMessage {
@@ -23,7 +28,8 @@ export interface IncomingMessage {
   readonly headers: Readonly<Record<string, string | undefined>>;
   /** Names and values alternate. */
   readonly rawHeaders: readonly string[];
-  readonly socket: Socket;
+  /** Whether all of it has arrived, even if a part is unread. */
+  readonly complete: boolean;
   on(event: "data", listener: (chunk: Uint8Array<ArrayBuffer>) => void): void;
   on(event: "end" | "error", listener: (error: unknown) => void): void;
   pause(): void;
@@ -31,26 +37,37 @@ export interface IncomingMessage {
 }
 
 export interface ClientRequest {
-  readonly reusedSocket: boolean;
   readonly writableEnded: boolean;
   readonly writableFinished: boolean;
   readonly destroyed: boolean;
-  on(event: "socket", listener: (socket: Socket) => void): void;
   on(event: "response", listener: (message: IncomingMessage) => void): void;
-  on(event: "error" | "timeout" | "close", listener: (error: unknown) => void): void;
+  on(event: "error" | "close", listener: (error: unknown) => void): void;
   write(chunk: Uint8Array, onWritten: () => void): void;
   end(chunk?: Uint8Array): void;
+}
+
+export interface Decompressor extends AsyncIterable<Uint8Array<ArrayBuffer>> {
+  readonly destroyed: boolean;
+  write(chunk: Uint8Array, onWritten: () => void): void;
+  end(): void;
   destroy(): void;
 }
 
-type Decompress = (bytes: Uint8Array, done: (error: Error | null, result: Uint8Array<ArrayBuffer>) => void) => void;
+/** Calls a function in a stored asynchronous context. */
+export type RunInContext = <Args extends unknown[], Result>(task: (...args: Args) => Result, ...args: Args) => Result;
+
+type DecompressorName = "Gunzip" | "Inflate" | "InflateRaw" | "BrotliDecompress" | "ZstdDecompress";
 
 interface Modules {
-  readonly http: { readonly Agent: new (options: object) => Agent; readonly ClientRequest: new (options: object) => ClientRequest };
-  readonly https: Pick<Modules["http"], "Agent">;
+  readonly async_hooks: { readonly AsyncLocalStorage: { snapshot(): RunInContext } };
+  readonly http: { readonly ClientRequest: new (options: object) => ClientRequest };
+  readonly net: { connect(options: object): Socket; isIP(host: string): number };
+  readonly tls: { connect(options: object): Socket };
   readonly buffer: { readonly Buffer: { from(text: string): Uint8Array } };
   readonly diagnostics_channel: { hasSubscribers(name: string): boolean };
-  readonly zlib: Readonly<Record<"gunzip" | "inflate" | "inflateRaw" | "brotliDecompress" | "zstdDecompress", Decompress>>;
+  readonly zlib: Readonly<Record<`create${DecompressorName}`, (options: object) => Decompressor>> & {
+    readonly constants: Readonly<Record<"Z_SYNC_FLUSH" | "BROTLI_OPERATION_FLUSH" | "ZSTD_e_flush", number>>;
+  };
 }
 
 interface Globals {

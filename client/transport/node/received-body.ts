@@ -1,28 +1,29 @@
 /** The body of a response from `node:http`. It is read ahead, so that a small one frees its connection even if nobody uses it. */
+import { type Chunk, type Encoding, type ReadChunk, decompressed, joined, readAll } from "./decompression.ts";
 import type { IncomingMessage } from "./modules.ts";
 
 /** The connection pauses while more than this is unread. */
 const UNREAD_BYTES_MAX = 64 * 1024;
 
-type Chunk = Uint8Array<ArrayBuffer>;
-
-/** Like `fetch`, it closes the connection of a stream that a program has dropped. Nothing else would, because it is paused. */
-let droppedStreams: FinalizationRegistry<() => void> | undefined;
+/**
+ * Like `fetch`, it closes the connection of a stream that a program has dropped. Nothing else would, because it is paused.
+ * Only the open connection retains the body. A strong reference here could lead back to the stream, through `AsyncLocalStorage`.
+ */
+let droppedStreams: FinalizationRegistry<WeakRef<ReceivedBody>> | undefined;
 
 /** It can be read once, in one of three ways. */
 export class ReceivedBody {
-  /** Closes the connection, unless the response has ended. */
-  readonly close: () => void;
   readonly #message: IncomingMessage;
+  readonly #closeConnection: () => void;
   readonly #chunks: Chunk[] = [];
   #unreadBytes = 0;
   #hasEnded = false;
   #failure: { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  constructor(message: IncomingMessage, close: () => void) {
+  constructor(message: IncomingMessage, closeConnection: () => void) {
     this.#message = message;
-    this.close = close;
+    this.#closeConnection = closeConnection;
     message.on("data", (chunk) => {
       this.#chunks.push(chunk);
       this.#unreadBytes += chunk.length;
@@ -30,14 +31,21 @@ export class ReceivedBody {
       this.#wake?.();
     });
     message.on("end", () => {
-      this.#hasEnded = true;
+      // Closing the connection also ends a body that has no stated length.
+      this.#hasEnded = this.#failure === undefined;
       this.#wake?.();
     });
     message.on("error", (cause) => this.fail(new TypeError("terminated", { cause })));
   }
 
+  /** Closes the connection, unless the response has ended. */
+  close(): void {
+    if (!this.#hasEnded) this.#closeConnection();
+  }
+
   /** Makes reads fail after the part that has arrived, unless that is the whole body. */
   fail(error: unknown): void {
+    if (this.#message.complete) return;
     this.#failure ??= { error };
     this.#wake?.();
   }
@@ -47,25 +55,39 @@ export class ReceivedBody {
     return this.#hasEnded ? joined(this.#chunks) : undefined;
   }
 
-  /** The whole body. @throws TypeError if the connection breaks; the reason of the request's signal */
-  async bytes(): Promise<Chunk> {
-    const chunks: Chunk[] = [];
-    while (!this.#hasEnded) chunks.push((await this.#read()) ?? new Uint8Array());
-    return joined(chunks.concat(this.#chunks));
+  /** The whole body. @param encodings those to undo @throws TypeError if the connection breaks; the reason of the request's signal */
+  async bytes(encodings: readonly Encoding[]): Promise<Chunk> {
+    if (this.#hasEnded && encodings.length === 0) return joined(this.#chunks);
+    return readAll(this.#reader(encodings));
   }
 
-  /** The body as it arrives. It is a byte stream, like that of `fetch`. */
-  stream(): ReadableStream<Chunk> {
+  /** The body as it arrives. It is a byte stream, like that of `fetch`. @param encodings those to undo */
+  stream(encodings: readonly Encoding[]): ReadableStream<Chunk> {
+    const read = this.#reader(encodings);
     const pull = async (controller: ReadableByteStreamController): Promise<void> => {
-      const chunk = await this.#read();
+      const chunk = await read();
       // Copied, because the stream detaches the buffer, which Node may share.
       if (chunk !== undefined) return controller.enqueue(new Uint8Array(chunk));
       controller.close();
       controller.byobRequest?.respond(0);
     };
-    const stream = new ReadableStream({ type: "bytes", pull, cancel: this.close });
-    (droppedStreams ??= new FinalizationRegistry((close) => close())).register(stream, this.close);
+    const stream = new ReadableStream({ type: "bytes", pull, cancel: () => this.close() });
+    if (!this.#hasEnded) (droppedStreams ??= new FinalizationRegistry(closeDropped)).register(stream, new WeakRef(this));
     return stream;
+  }
+
+  #reader(encodings: readonly Encoding[]): ReadChunk {
+    if (encodings.length === 0) return () => this.#read();
+    const read = decompressed(() => this.#read(), encodings);
+    // The content can fail or end before the body does.
+    return async () => {
+      let chunk: Chunk | undefined;
+      try {
+        return (chunk = await read());
+      } finally {
+        if (chunk === undefined) this.close();
+      }
+    };
   }
 
   /** @returns undefined at the end */
@@ -81,13 +103,4 @@ export class ReceivedBody {
   }
 }
 
-function joined(chunks: readonly Chunk[]): Chunk {
-  if (chunks.length === 1) return chunks[0]!;
-  const whole = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    whole.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return whole;
-}
+const closeDropped = (body: WeakRef<ReceivedBody>): void => body.deref()?.close();

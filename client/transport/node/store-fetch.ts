@@ -5,6 +5,7 @@
 import type { StoreFetch } from "../requests.ts";
 import type { StoreResponse } from "../process-batches.ts";
 import { followRedirect, isRedirect } from "../redirects.ts";
+import { type Encoding, encodingsOf } from "./decompression.ts";
 import { type Received, exchange } from "./exchange.ts";
 import { builtIn } from "./modules.ts";
 import { mayBypassFetch } from "./untouched-fetch.ts";
@@ -41,7 +42,7 @@ class NodeResponse implements StoreResponse {
   readonly ok: boolean;
   readonly headers: StoreResponse["headers"];
   readonly #received: Received["body"];
-  readonly #isCompressed: boolean;
+  readonly #encodings: readonly Encoding[];
   #body: ReadableStream<Uint8Array<ArrayBuffer>> | undefined;
 
   constructor({ message: { statusCode: status, headers }, body }: Received) {
@@ -49,15 +50,14 @@ class NodeResponse implements StoreResponse {
     this.ok = status < 300;
     this.headers = { get: (name) => headers[name.toLowerCase()] ?? null, has: (name) => name.toLowerCase() in headers };
     this.#received = body;
-    this.#isCompressed = /gzip$/i.test(headers["content-encoding"] ?? "") && status !== 204 && status !== 304;
+    this.#encodings = encodingsOf(headers["content-encoding"]);
   }
 
   get body(): ReadableStream<Uint8Array<ArrayBuffer>> {
-    if (this.#isCompressed) return (this.#body ??= this.#received.stream().pipeThrough(new DecompressionStream("gzip")));
-    return (this.#body ??= this.#received.stream());
+    return (this.#body ??= this.#received.stream(this.#encodings));
   }
 
   async text(): Promise<string> {
-    return this.#isCompressed ? new Response(this.body).text() : decoder.decode(await this.#received.bytes());
+    return decoder.decode(await this.#received.bytes(this.#encodings));
   }
 }
