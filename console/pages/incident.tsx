@@ -69,6 +69,7 @@ function reader(): (signal: AbortSignal) => Promise<Report> {
 }
 
 const ONLY_IN_FULL_REPORT: ReadonlySet<string> = new Set<keyof Report>([
+  "space",
   "down",
   "downCount",
   "unknownServices",

@@ -71,6 +71,9 @@ describe.each(RUNTIMES)("on $title", ({ isMissing, start }) => {
     const body = JSON.stringify({ allow: ["queues:*:read"], ttl: "1h" });
     const { token } = (await (await server.fetch(`${server.url}/v1/tokens`, { method: "POST", body })).json()) as { token: string };
     expect(await partsOf(server.url, { authorization: `Bearer ${token}` })).toEqual({ "queue my mail": 4, "other keys": 5 });
+
+    await q.kv.delete("flat");
+    expect(await partsOf(server.url, root)).toEqual({ "queue my mail": 4, "keys under app/logs/": 3, history: 2 });
   });
 });
 

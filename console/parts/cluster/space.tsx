@@ -10,9 +10,9 @@ export function Space({ of = [] }: { readonly of: readonly StoreSpace[] | undefi
       {of.map((space) => {
         const title = space.namespace === undefined ? "What takes the space" : `What takes the space of the namespace ${space.namespace}`;
         return (
-          <section key={title} aria-label={title}>
+          <section key={title} class="space" aria-label={title}>
             <h2>{title}</h2>
-            <p class={space.state === "bad" ? "bad" : "warn"}>{spaceSummary(space)}</p>
+            <p class={space.state}>{spaceSummary(space)}</p>
             <Table label={`${title}: parts`} columns={["Part", { number: "Estimated size" }, "To free it"]}>
               {space.parts.map(({ what, bytes, advice }) => (
                 <tr key={what}>
@@ -20,7 +20,7 @@ export function Space({ of = [] }: { readonly of: readonly StoreSpace[] | undefi
                     <Name text={what} />
                   </td>
                   <td class="number">{size(bytes)}</td>
-                  <td>{advice.split("`").map((text, at) => (at % 2 === 0 ? text : <code key={at}>{text}</code>))}</td>
+                  <td class="long">{advice.split("`").map((text, at) => (at % 2 === 0 ? text : <code key={at}>{text}</code>))}</td>
                 </tr>
               ))}
             </Table>

@@ -41,8 +41,8 @@ interface NamedStore {
 const USED_MAX = 0.8;
 /** How many other namespaces a report covers, the fullest first. */
 const NAMESPACES_MAX = 5;
-/** A measurement is reused for this long, unless the size changes by this fraction. */
-const REUSE = { ms: 60_000, sizePart: 0.01 };
+/** A measurement is reused for this long, unless the size or the number of keys changes by this fraction. */
+const REUSE = { ms: 30_000, changedPart: 0.01 };
 
 const usedPart = (store: StoreView): number => store.sizeInUseBytes() / (store.quotaBytes ?? Infinity);
 const needsReport = (store: StoreView): boolean => usedPart(store) > USED_MAX || judgeRecords(store) !== "ok";
@@ -67,16 +67,26 @@ export async function reportSpace(services: V1Services, caller: Caller): Promise
   return space.length === 0 ? {} : { space };
 }
 
-const measurements = new WeakMap<StoreView, { readonly atMs: number; readonly usedBytes: number; readonly usage: Promise<SpaceUsage> }>();
+interface Measurement {
+  readonly atMs: number;
+  readonly usedBytes: number;
+  readonly keys: number;
+  readonly usage: Promise<SpaceUsage>;
+}
+
+const measurements = new WeakMap<StoreView, Measurement>();
 
 /** The console asks every few seconds, and any user may ask. */
 function usageOf({ host, scheduler }: V1Services, store: StoreView): Promise<SpaceUsage> {
-  const [atMs, usedBytes] = [host.monotonicMs(), store.sizeInUseBytes()];
+  const now = { atMs: host.monotonicMs(), usedBytes: store.sizeInUseBytes(), keys: store.keyCount() };
+  const isSimilar = (then: Measurement, field: "usedBytes" | "keys"): boolean =>
+    Math.abs(now[field] - then[field]) <= now[field] * REUSE.changedPart;
   const last = measurements.get(store);
-  const isRecent = last !== undefined && atMs - last.atMs < REUSE.ms;
-  if (isRecent && Math.abs(usedBytes - last.usedBytes) < usedBytes * REUSE.sizePart) return last.usage;
+  const isRecent = last !== undefined && now.atMs - last.atMs < REUSE.ms;
+  // A deletion turns keys into history, and so hardly changes the size.
+  if (isRecent && isSimilar(last, "usedBytes") && isSimilar(last, "keys")) return last.usage;
   const usage = measureSpace(store, () => scheduler.pause());
-  measurements.set(store, { atMs, usedBytes, usage });
+  measurements.set(store, { ...now, usage });
   return usage;
 }
 
