@@ -20,7 +20,7 @@ import type { Http2Stream, StreamHandler } from "../http2/http2-stream.ts";
 import { type LargeRequests, SMALL_REQUEST_BYTES } from "../node-http/large-requests.ts";
 import type { Semaphore } from "../../core/flow/semaphore.ts";
 import { type Compressor, claimedSize, decompress, decompressUpTo } from "./compression.ts";
-import { type GrpcStatus, OK, encodeMessage, statusOf } from "./grpc-status.ts";
+import { type GrpcStatus, NOT_SENT, OK, encodeMessage, statusOf } from "./grpc-status.ts";
 import { learnerCode } from "./learner-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
 import { type Scheduler, WORK_CLASSES } from "../../core/flow/scheduler.ts";
@@ -343,8 +343,9 @@ export class GrpcCall implements Requester, Credentials, ReplySink, StreamHandle
   /** Ends the call with an error. Unexpected errors are reported, and the client only learns that there was an internal error. */
   fail(error: unknown): void {
     if (this.#over && isQuorateError(error)) return;
-    const { code, reason, message } = asQuorateError(error, this.#host.onInternalError, this);
+    const { code, reason, message, details } = asQuorateError(error, this.#host.onInternalError, this);
     const isUnary = this.#messages === null;
+    if (isUnary && details["isUnsent"] === true) return this.finish(NOT_SENT);
     this.finish(statusOf(reason === "notForLearner" && isUnary ? learnerCode((name) => this.head.get(name)) : code, message));
   }
 

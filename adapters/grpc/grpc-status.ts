@@ -17,6 +17,9 @@ export interface GrpcStatus {
 
 export const statusOf = (code: ErrorCode, message: string): GrpcStatus => ({ code: CODES[code], message });
 
+/** etcd's Go client repeats a write on another member only after this message (`isSafeRetryMutableRPC` in client/v3/retry.go). */
+export const NOT_SENT: GrpcStatus = statusOf("unavailable", "there is no connection available");
+
 const NAMES = new Map<number, string>(Object.entries(CODES).map(([name, code]) => [code, name.charAt(0).toUpperCase() + name.slice(1)]));
 
 /** Name of a code as Go prints it and metrics label it: `OK`, `InvalidArgument` … */

@@ -987,7 +987,7 @@ describe("a shortage on some members", () => {
     ["a full disk", () => cluster.storages.get(c)!.stopWrites("full"), () => cluster.storages.get(c)!.resumeWrites()],
     ["a hanging disk", () => cluster.storages.get(c)!.stopWrites("hanging"), () => cluster.storages.get(c)!.resumeWrites()],
     ["no memory", () => lowerQuota(c, 1.1), () => void (cluster.replica(c).quotaBytes = 1e9)],
-  ])("a follower with %s ends its watches, refuses reads, and returns by itself", async (_, begin, end) => {
+  ])("a follower with %s ends its watches, refuses requests, and returns by itself", async (_, begin, end) => {
     const ended: string[] = [];
     cluster.replica(c).onLeaderless(() => ended.push("v1"));
     cluster.replica(c).defaultKeyspace.onStalled(() => ended.push("etcd"));
@@ -997,9 +997,8 @@ describe("a shortage on some members", () => {
     await cluster.put(leader, "k", "2");
     expect(ended.toSorted()).toEqual(["etcd", "v1"]);
     await expect(cluster.replica(c).readBarrier()).rejects.toMatchObject({ reason: "noLeader" });
-    const before = cluster.clock.now;
-    await cluster.put(c, "k", "3");
-    expect(cluster.clock.now - before).toBeLessThan(1_000);
+    await expect(cluster.put(c, "k", "4")).rejects.toMatchObject({ reason: "noLeader", details: { isUnsent: true } });
+    await cluster.put(b, "k", "3");
     expect(cluster.replica(c).store.revision).toBeLessThan(cluster.replica(leader).store.revision - 1);
     expect(alarms()).toEqual([]);
     end();
@@ -1028,7 +1027,7 @@ describe("a shortage on some members", () => {
     cluster.storages.get(c)!.stopWrites("full");
     setReserve(b, "low");
     await cluster.run(500);
-    for (const id of IDS) await expect(cluster.put(id, "k")).rejects.toMatchObject({ reason: "noSpace" });
+    for (const id of [leader, b]) await expect(cluster.put(id, "k")).rejects.toMatchObject({ reason: "noSpace" });
     await cluster.kill(c);
     await cluster.run(20_000);
     expect(alarms()).toEqual([{ memberId: leader, alarm: "nospace" }]);

@@ -47,9 +47,13 @@ const FIRST_LEADER_MS = 30_000;
 /** Listeners called per tick. Each ends a request, and ending all at once would delay the election. */
 const LISTENERS_PER_TICK = 1_000;
 
-/** The refusal of a stalled member. It has the reason `noLeader`, after which clients of every release try another member. */
-export function errStalled(): QuorateError {
-  return new QuorateError("unavailable", "noLeader", "this member cannot apply writes because of its disk or memory: use another member");
+/**
+ * The refusal of a stalled member. It has the reason `noLeader`, after which clients of every release try another member.
+ * @param details `isUnsent` if it refuses a write, which then certainly has no effect
+ */
+export function errStalled(details: { readonly isUnsent?: true } = {}): QuorateError {
+  const message = "this member cannot apply writes because of its disk or memory: use another member";
+  return new QuorateError("unavailable", "noLeader", message, details);
 }
 
 /** The current leader, from the point of view of one member. */

@@ -155,9 +155,11 @@ export class OwnShortage {
   }
 
   #logDisk(): void {
-    if (this.isDiskFull === this.#hasLoggedDisk) return;
-    this.#hasLoggedDisk = this.isDiskFull;
-    if (this.isDiskFull) this.#options.onNotice("warn", "the disk is almost full: the log is using up its reserve");
-    else this.#options.onNotice("info", "the disk has free space again");
+    const { logReserve, onNotice } = this.#options;
+    const isLow = logReserve() === "low";
+    if (isLow === this.#hasLoggedDisk) return;
+    this.#hasLoggedDisk = isLow;
+    if (isLow) onNotice("warn", "the disk is almost full: there is no space for the next file of the log");
+    else onNotice("info", "the disk has free space again");
   }
 }

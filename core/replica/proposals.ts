@@ -25,7 +25,7 @@ import { HeavyWrites, LIGHT_KEYS, HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { CredentialCheck, ProposalAttributes } from "./member.ts";
-import type { Leadership } from "./leadership.ts";
+import { type Leadership, errStalled } from "./leadership.ts";
 import type { ClockSync } from "./clock-sync.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { expectedKeysOf } from "../store/txn-extras.ts";
@@ -196,11 +196,12 @@ export class Proposals {
    */
   async #forward(body: Proposal, check: CredentialCheck | undefined): Promise<Applied> {
     if (isLeaderCommand(unwrap(body))) throw errNotLeader(); // must not take effect under another leader
+    // The client would not find its write on this member. An alarm must pass, because the member disarms its own.
+    if (this.#options.leadership.isStalled && unwrap(body).kind !== "alarm") throw errStalled({ isUnsent: true });
     this.#forwarding++;
     try {
       const { applied, index } = await this.#callLeader(body, check);
-      // Clients of etcd do not repeat a write on another member, so a stalled member still passes theirs on.
-      if (!this.#options.leadership.isStalled) await this.untilApplied(index);
+      await this.untilApplied(index);
       const known = applied ?? this.#results.get(index)?.applied;
       if (known === undefined) throw errTimeout(); // this member lags far behind, or got a snapshot instead of the entry
       return known;

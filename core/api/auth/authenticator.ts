@@ -17,6 +17,7 @@ import { decodeBase64 } from "../../bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled, errNoLeader } from "../../errors.ts";
+import { errStalled } from "../../replica/leadership.ts";
 import type { Member } from "../../replica/member.ts";
 import type { Credentials } from "../http/exchange.ts";
 import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
@@ -129,10 +130,18 @@ export class Authenticator {
   /**
    * The first step: verifies a token, or waits until this member knows it.
    * @returns undefined if there is nothing to wait for
-   * @throws QuorateError issuerAway; noLeader while the store is locked, so that clients try again
+   * @throws QuorateError issuerAway; noLeader while the store is locked or a stalled member does not know the token, so that clients try
+   *   again
    */
   prepare(request: Credentials): Promise<void> | undefined {
     if (this.#isLocked) return Promise.reject(errNoLeader());
+    return this.#verifyToken(request)?.then(() => {
+      // The token may be newer than the state of this member.
+      if (this.#options.member.status().isStalled === true && this.callerOf(request).user === null) throw errStalled({ isUnsent: true });
+    });
+  }
+
+  #verifyToken(request: Credentials): Promise<void> | undefined {
     const scoped = scopedTokenIn(request);
     if (scoped !== undefined) return this.#scoped.prepare(request, scoped);
     const identity = this.#identityIn(request);
