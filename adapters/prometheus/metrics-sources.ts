@@ -12,6 +12,7 @@ import type { TransportStats } from "../../core/replica/transport-port.ts";
 import type { Histogram } from "../../core/api/histogram.ts";
 import type { BackupStats } from "./backup-metrics.ts";
 import type { LimitSources } from "./limit-metrics.ts";
+import type { DataDisk } from "./disk-metrics.ts";
 import type { Measures } from "./measures.ts";
 import type { AppTokens, StoreDownServices } from "./app-metrics.ts";
 import type { StoreDeadLetters, StoreJobProblems } from "./job-metrics.ts";
@@ -20,6 +21,7 @@ import type { StorePushStats } from "./push-metrics.ts";
 export interface MetricsSources extends LimitSources {
   readonly replica: Replica;
   readonly measures: Measures;
+  readonly disk: DataDisk;
   readonly table: RouteTable;
   readonly health: HealthCounts;
   /** Version of Quorate. */

@@ -86,6 +86,7 @@ test("the page shows the current values of a member", async () => {
   const metrics = prometheusMetrics({
     replica: member,
     measures,
+    disk: { memberName: "a", directory: "/data", space: async () => ({ freeBytes: 1, totalBytes: 2 }) },
     table,
     health: { success: 2, failures: 1, checks: [{ type: "livez", name: "serializable_read", passed: 3, failed: 1, isPassed: true }] },
     scheduler: nodeScheduler(),

@@ -13,6 +13,7 @@ import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
 import { addBackups } from "./backup-metrics.ts";
 import { addDebuggingNames } from "./debugging-names.ts";
+import { addDiskSpace } from "./disk-metrics.ts";
 import { addEtcdNames } from "./etcd-names.ts";
 import { PROM_CLIENT_RESOLUTION_MS, addEventLoop } from "./event-loop.ts";
 import { addFlowControl, addLimits } from "./limit-metrics.ts";
@@ -44,6 +45,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addAppTokens(page, sources.appTokens);
   addBackups(page, sources.backups);
   addDisk(page, sources.measures);
+  addDiskSpace(page, sources.replica, sources.disk);
   addPeers(page, sources);
   addHttp(page, sources);
   addGrpc(page, sources);

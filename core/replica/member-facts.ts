@@ -72,6 +72,8 @@ export interface MemberFacts {
   readonly diskBytes: number;
   /** Free space on that disk in bytes; null if unknown. */
   readonly freeBytes: number | null;
+  /** Its data directory. Releases before 0.10 omit it. */
+  readonly directory?: string | undefined;
   /** The longest time that a write to the log took in the last minute, in milliseconds. */
   readonly slowestWriteMs: number;
   /** See `MemberStatus.problems`. */
@@ -113,6 +115,7 @@ export function parseMemberFacts(response: unknown): MemberFacts | undefined {
   const isValid =
     typeof version === "string" &&
     typeof (facts.commit ?? "") === "string" &&
+    typeof (facts.directory ?? "") === "string" &&
     Array.isArray(problems) &&
     problems.every((problem) => typeof problem === "string") &&
     Array.isArray(certificates) &&

@@ -1,11 +1,11 @@
 /** Self-reported status of this member and its peers. */
-import { statfs } from "node:fs/promises";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { MemberStatus } from "../../core/replica/member.ts";
 import { type CertificateExpiry, type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { leaseUsage } from "../../core/store/lease/lease-capacity.ts";
 import type { Transport } from "../../core/replica/transport-port.ts";
+import { diskSpaceAt } from "./disk-space.ts";
 
 /** A member that has not responded by then has no status. It may be suspended. */
 const TIMEOUT_MS = 1_000;
@@ -21,7 +21,7 @@ export interface FactsOptions {
 }
 
 export async function ownFacts({ clock, version, directory, slowestWriteMs, status, certificates }: FactsOptions): Promise<MemberFacts> {
-  const freeBytes = await freeBytesAt(directory);
+  const freeBytes = (await diskSpaceAt(directory))?.freeBytes ?? null;
   const { startedAt, raftIndex, appliedIndex, diskBytes, problems } = status();
   return {
     version,
@@ -30,6 +30,7 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     appliedIndex,
     diskBytes,
     freeBytes,
+    directory,
     problems,
     certificates: certificates?.() ?? [],
     slowestWriteMs: Math.round(slowestWriteMs()),
@@ -45,16 +46,6 @@ export function leaseFacts(replica: Replica, max: number): NonNullable<MemberFac
   const usages = replica.keyspaces().map(({ name, isDefault, store }) => ({ name, isDefault, used: leaseUsage([store]).counted }));
   const { name, isDefault, used } = usages.reduce((a, b) => (b.used > a.used ? b : a));
   return { used: replica.usage.leases.used, max, ...(!isDefault && { top: { namespace: name, used } }) };
-}
-
-/** @returns null if `statfs` fails or hangs */
-async function freeBytesAt(directory: string): Promise<number | null> {
-  const late = new Promise<null>((resolve) => void setTimeout(resolve, TIMEOUT_MS / 2, null).unref());
-  const free = statfs(directory).then(
-    ({ bavail, bsize }) => bavail * bsize,
-    () => null,
-  );
-  return Promise.race([free, late]);
 }
 
 /**

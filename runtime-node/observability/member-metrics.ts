@@ -4,6 +4,7 @@ import { ETCD_VERSION } from "../../core/api/app/create-app.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import type { Apis } from "../apis.ts";
 import type { CleanupStack } from "../cleanup-stack.ts";
+import { diskSpaceAt } from "../cluster/disk-space.ts";
 import type { HttpListener } from "../../adapters/node-http/http-listener.ts";
 import type { Listeners } from "../listening.ts";
 import type { LocalMember } from "../open-member.ts";
@@ -50,6 +51,7 @@ export function metricsSources(
   return {
     replica,
     measures,
+    disk: { memberName: local.settings.name, directory: local.directory, space: () => diskSpaceAt(local.directory) },
     table: main.served.table,
     health: main.served.healthCounts,
     scheduler: local.scheduler,

@@ -110,7 +110,7 @@ const FAILURES: readonly (readonly [string, RegExp, string, () => Promise<string
   ],
   [
     "a full disk",
-    /The disk of default is full/,
+    /The disk of default \(.+\) is full/,
     "Free space there",
     async () => {
       const { url } = await server(preloading(FULL_DISK));

@@ -2,57 +2,18 @@
  * A disk that becomes full (a small tmpfs). The member refuses writes and still answers reads, also when its log cannot grow any more and
  * after a restart. With free space, it continues by itself, and everything acknowledged is there.
  */
-import { execFileSync } from "node:child_process";
-import { closeSync, openSync, readdirSync, rmSync, writeSync } from "node:fs";
+import { readdirSync, rmSync } from "node:fs";
 import { Agent } from "node:http";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { atEnd } from "../helpers/at-end.ts";
+import { fill, mountTmpfs, unmount } from "../helpers/small-disk.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
-import { removeTempDir, tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { ask, base64, callV3, fromBase64 } from "./http.ts";
 
-/** Enough for four files of the log, of 16 MiB each. */
-const DISK_MEGABYTES = 80;
 const VALUE_BYTES = 1_000_000;
 const RESOURCE_EXHAUSTED = 8;
 const NEEDS_SPACE = "the disk is full: the log needs 32 MiB of free space";
-
-/** @returns undefined if this machine does not allow mounting */
-function mountTmpfs(): string | undefined {
-  const at = tempDir("small-disk");
-  try {
-    execFileSync("mount", ["-t", "tmpfs", "-o", `size=${DISK_MEGABYTES}m`, "quorate-test", at], { stdio: "ignore" });
-  } catch {
-    removeTempDir(at);
-    return undefined;
-  }
-  atEnd(() => unmount(at));
-  return at;
-}
-
-function unmount(at: string): void {
-  try {
-    execFileSync("umount", ["-l", at], { stdio: "ignore" });
-  } catch {
-    // It was already unmounted. The exit hook must not fail.
-  }
-}
-
-/** Writes to a file until the disk is full. @returns the file */
-function fill(at: string): string {
-  const path = join(at, "filler");
-  const file = openSync(path, "w");
-  try {
-    for (;;) writeSync(file, Buffer.alloc(4096));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== "ENOSPC") throw error;
-    return path;
-  } finally {
-    closeSync(file);
-  }
-}
 
 const disk = mountTmpfs();
 const agent = new Agent({ keepAlive: true });

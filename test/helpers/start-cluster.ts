@@ -39,6 +39,8 @@ export interface ClusterOptions {
   /** Runtime of each member. Default: Node, or the value of `QUORATE_TEST_RUNTIME`. */
   readonly runtime?: (name: string) => Runtime;
   readonly env?: (name: string) => Readonly<Record<string, string>>;
+  /** Default: a temporary directory. */
+  readonly dataDir?: (name: string) => string | undefined;
 }
 
 interface Place {
@@ -129,7 +131,7 @@ export class Cluster {
     const scheme = this.#options.scheme ?? "http";
     const peerUrl = `${scheme}://127.0.0.1:${peer}`;
     const advertised = (await this.#options.advertise?.({ name, peerUrl })) ?? peerUrl;
-    return { name, url: `http://127.0.0.1:${client}`, peerUrl, advertised, dataDir: tempDir(name) };
+    return { name, url: `http://127.0.0.1:${client}`, peerUrl, advertised, dataDir: this.#options.dataDir?.(name) ?? tempDir(name) };
   }
 
   /** Starts a member that was added to the cluster before. */

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
-type Calls = Record<"addition" | "cancellation" | "checkedRenewal" | "loan" | "endOfLoan", object> & {
+type Calls = Record<"addition" | "cancellation" | "checkedRenewal" | "shortage" | "loan" | "endOfLoan", object> & {
   readonly revocation: { readonly proposeIf: string };
 };
 
@@ -34,6 +34,11 @@ test("a renewal whose credentials were checked before the leader's term", () =>
     const refusal = { reason: "behind", details: { accessIndex: expect.any(Number), term } };
     await expect(cluster.lab.callLeader(calls.checkedRenewal)).rejects.toMatchObject(refusal);
     expect(await cluster.lab.callLeader({ ...calls.checkedRenewal, checked: { index: 1, term } })).toBe(30);
+  }));
+
+test("the report of a shortage", () =>
+  run(async ({ lab }) => {
+    expect(await lab.callLeader(calls.shortage)).toEqual({ shortOf: [], dataBytes: expect.any(Number) });
   }));
 
 test.each([

@@ -9,13 +9,13 @@ import { Failure } from "../failure.tsx";
 /** Meaning of each alarm, and what to do before it is disarmed. */
 const OF_CLUSTER: Readonly<Record<string, string>> = {
   NOSPACE:
-    "The store has reached its quota, or the disk of this member is full, so the cluster accepts only deletions. Make room before you disarm the alarm: delete keys and compact, raise --quota-backend-bytes, or free space on the disk. Otherwise it will be raised again.",
+    "The store has reached its quota, or the disks of too many members are full, so the cluster accepts only deletions. Make room before you disarm the alarm: delete keys and compact, raise --quota-backend-bytes, or free space on the disks. Otherwise it will be raised again.",
   CORRUPT: "The data of this member differs from the other members. Replace the member before you disarm the alarm.",
 };
 
 const OF_NAMESPACE: Readonly<Record<string, string>> = {
   NOSPACE:
-    "The namespace has reached its quota, or the disk of this member is full, so it accepts only deletions. Make room before you disarm the alarm: delete keys and compact, or have an administrator of the cluster raise the quota with quorate namespace. Otherwise it will be raised again.",
+    "The namespace has reached its quota, or the disks of too many members are full, so it accepts only deletions. Make room before you disarm the alarm: delete keys and compact, or have an administrator of the cluster raise the quota with quorate namespace. Otherwise it will be raised again.",
   CORRUPT: "Writes to this namespace were stopped, usually by the cut-over of a mirror.",
 };
 

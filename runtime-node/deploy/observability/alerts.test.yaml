@@ -74,6 +74,39 @@ tests:
               summary: a knows no leader
               description: Its leader election does not succeed, so it accepts no writes. If all members report this, quorum is lost; if the others have a leader, it is a network partition.
               runbook: Quorum lost
+  - name: disks
+    interval: 1m
+    input_series:
+      - { series: 'quorate_disk_free_bytes{job="quorate",name="a",directory="/small"}', values: "104857600x20" }
+      - { series: 'quorate_disk_size_bytes{job="quorate",name="a",directory="/small"}', values: "1e9x20" }
+      - { series: 'quorate_disk_free_bytes{job="quorate",name="b",directory="/large"}', values: "2147483648x20" }
+      - { series: 'quorate_disk_size_bytes{job="quorate",name="b",directory="/large"}', values: "1e11x20" }
+      - { series: 'quorate_disk_free_bytes{job="quorate",name="c",directory="/empty"}', values: "9e8x20" }
+      - { series: 'quorate_disk_size_bytes{job="quorate",name="c",directory="/empty"}', values: "1e9x20" }
+      - { series: 'quorate_member_stalled{job="quorate",name="a",directory="/small"}', values: "1x20" }
+      - { series: 'quorate_member_stalled{job="quorate",name="b",directory="/large"}', values: "0x20" }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateDiskLow
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, name: a, directory: /small }
+            exp_annotations:
+              summary: The disk of member a has 100MiB left for /small
+              description: Free space there, or enlarge the disk. A member whose disk is full applies no writes.
+              runbook: A member is out of disk space or memory
+          - exp_labels: { severity: warning, job: quorate, name: b, directory: /large }
+            exp_annotations:
+              summary: The disk of member b has 2GiB left for /large
+              description: Free space there, or enlarge the disk. A member whose disk is full applies no writes.
+              runbook: A member is out of disk space or memory
+      - eval_time: 10m
+        alertname: QuorateMemberStalled
+        exp_alerts:
+          - exp_labels: { severity: critical, job: quorate, name: a, directory: /small }
+            exp_annotations:
+              summary: Member a applies no writes
+              description: The disk of /small is full or hangs, or its memory is used up. Run quorate doctor for the cause.
+              runbook: A member is out of disk space or memory
   - name: space and alarms
     interval: 1m
     input_series:

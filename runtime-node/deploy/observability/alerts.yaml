@@ -127,6 +127,24 @@ groups:
           summary: "The disk of {{ $labels.instance }} is slow"
           description: "One disk sync in a hundred takes {{ $value }} s. Every write waits for a sync."
           runbook: Requests are slow or fail
+      - alert: QuorateDiskLow
+        expr: |
+          quorate_disk_free_bytes{job="quorate"} < 512 * 1024 * 1024
+          or quorate_disk_free_bytes{job="quorate"} < quorate_disk_size_bytes{job="quorate"} / 10
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of member {{ $labels.name }} has {{ $value | humanize1024 }}B left for {{ $labels.directory }}"
+          description: Free space there, or enlarge the disk. A member whose disk is full applies no writes.
+          runbook: A member is out of disk space or memory
+      - alert: QuorateMemberStalled
+        expr: quorate_member_stalled{job="quorate"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Member {{ $labels.name }} applies no writes"
+          description: "The disk of {{ $labels.directory }} is full or hangs, or its memory is used up. Run quorate doctor for the cause."
+          runbook: A member is out of disk space or memory
       - alert: QuorateSpaceLow
         expr: etcd_mvcc_db_total_size_in_bytes{job="quorate"} / etcd_server_quota_backend_bytes{job="quorate"} > 0.8
         for: 5m

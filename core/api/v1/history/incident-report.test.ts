@@ -109,6 +109,18 @@ test("a full disk is distinguished from a full store, with the time and the memb
   });
   expect(report(2 ** 40, { alarms }).summary).toBe("The store is full, so it accepts no more data.");
   expect(report(100 * 2 ** 20).summary).toBe("The disk of b is nearly full: 100 MiB are left.");
+
+  const full = (...ids: string[]) => new Map(ids.map((id) => [id, { ...reported, freeBytes: 0, directory: `/disk${id}` }]));
+  expect(incidentReport(facts({ facts: full("2") })).summary).toBe("The disk of b (/disk2) is nearly full: 0 MiB are left.");
+  const ofLeader = { namespaceAlarms: [{ memberId: "1", alarm: "nospace", namespace: "shop" }] } as const;
+  expect(incidentReport(facts({ facts: full("2"), ...ofLeader })).state).toBe("warning");
+  const status = { ...STATUS, isStalled: true, problems: ["the disk is full"] };
+  expect(incidentReport(facts({ facts: full("1"), status })).next[0]).toBe("Free space on the disk of /disk1, or enlarge it.");
+  expect(incidentReport(facts({ facts: full("1", "2"), status })).summary).toMatch(/^The disks of a \(.disk1\) and b/);
+  expect(incidentReport(facts({ facts: full("2", "3"), ...ofLeader }))).toMatchObject({
+    state: "bad",
+    summary: "The disks of b (/disk2) and c (/disk3) are full, so the store accepts no more data.",
+  });
 });
 
 test("a hung member should be restarted, because starting it has no effect", () => {

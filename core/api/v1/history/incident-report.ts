@@ -70,6 +70,7 @@ export const memberOut = z.object({
   lag: figure("Number of log entries that it has yet to apply."),
   diskBytes: figure("Disk space of its log and snapshots, including preallocated space."),
   freeBytes: figure("Free space on that disk."),
+  directory: z.string().optional().describe("Its data directory, if that disk is nearly full."),
   slowestWriteMs: figure("The longest time that a write to the log took in the last minute."),
   aheadMs: figure("How far its clock is ahead of this member's."),
   startedAt: figure("In milliseconds since 1970."),
@@ -99,13 +100,15 @@ const ALL_WORKS = "The store accepts all requests.";
 const LOCAL_READS =
   "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
 const WORKS_WHEN_FULL = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";
+const FREE_SPACE =
+  "Free space there, for example with `journalctl --vacuum-size=200M`, or enlarge the disk. 32 MiB and the size of the last snapshot are enough, and the store then continues by itself.";
 const RUN_DOCTOR = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
 /** As for `quorate doctor`. */
 const CLOCKS_MS_MAX = 1_000;
 /** Below this, the log may soon run out of space. */
 const FREE_BYTES_MIN = 512 * 1024 * 1024;
 /** Below this, an alarm is attributed to the disk and not to the quota, because the log preallocates 32 MiB. */
-const FULL_BYTES = 64 * 1024 * 1024;
+const FULL_BYTES = 32 * 1024 * 1024;
 
 /**
  * A member that sends nothing for this long after a status request may be suspended. Releases before 0.2 reject the request, which also
@@ -117,7 +120,8 @@ type Diagnosis = Omit<IncidentReport, "members">;
 
 export function incidentReport(facts: IncidentInput): IncidentReport {
   const members = seenMembers(facts);
-  const outage = withoutQuorum(facts, members) ?? brokenStore(facts, members) ?? brokenNamespace(facts, members);
+  const outage =
+    withoutQuorum(facts, members) ?? withoutRoom(facts, members) ?? brokenStore(facts, members) ?? brokenNamespace(facts, members);
   const responding = members.flatMap(({ id, name, role }) => {
     const reported = facts.facts?.get(id);
     return reported === undefined ? [] : [{ ...reported, name, isLeader: role === "leader" }];
@@ -168,17 +172,38 @@ function withoutQuorum({ memberId }: IncidentInput, members: readonly SeenMember
   };
 }
 
+/** Too many disks are full for a majority. The alarm is then the leader's, in each store that has refused a write. */
+function withoutRoom(input: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
+  const { status, alarms, namespaceAlarms = [], alarmedSince } = input;
+  const voters = members.filter(({ role }) => role !== "learner");
+  const full = voters.filter(hasFullDisk);
+  // A stalled member does not learn of the alarm.
+  const isRefusing = status.isStalled === true || [...alarms, ...namespaceAlarms].some(({ alarm }) => alarm === "nospace");
+  const isCorrupt = alarms.some(({ alarm }) => alarm === "corrupt");
+  if (!isRefusing || isCorrupt || 2 * full.length < voters.length) return undefined;
+  return fullDisksOf(full, alarmedSince ?? earliest(namespaceAlarms));
+}
+
+const hasFullDisk = ({ freeBytes = Infinity }: SeenMember): boolean => freeBytes < FULL_BYTES;
+
+/** Such as "The disk of b (/var/lib/quorate) is". */
+function disksOf(members: readonly SeenMember[]): string {
+  const named = namesOf(members.map((one) => (one.directory === undefined ? one : { ...one, name: `${one.name} (${one.directory})` })));
+  return members.length === 1 ? `The disk of ${named} is` : `The disks of ${named} are`;
+}
+
 function brokenStore(
   { status, alarms, alarmedSince: since, memberId }: IncidentInput,
   members: readonly SeenMember[],
 ): Diagnosis | undefined {
   const problems = withoutAlarms(status.problems);
   if (problems.length > 0) {
+    const { directory } = members.find(({ id }) => id === memberId) ?? {};
     return {
       state: "bad",
       summary: `${nameOf(members, memberId)} has a problem: ${problems.join("; ")}.`,
       works: "The other members work if a majority of them does.",
-      next: [RUN_DOCTOR],
+      next: [...(directory === undefined ? [] : [`Free space on the disk of ${directory}, or enlarge it.`]), RUN_DOCTOR],
     };
   }
   if (status.leaderId === "0") {
@@ -210,20 +235,19 @@ function brokenStore(
   return alarms.length === 0 ? undefined : (fullDisks(alarms, members, since) ?? fullStore(since));
 }
 
+/** A member of a release before 0.10 raises the alarm for its own disk. */
 function fullDisks(alarms: readonly Alarm[], members: readonly SeenMember[], since: number | undefined): Diagnosis | undefined {
-  const full = members.filter(({ id, freeBytes = Infinity }) => freeBytes < FULL_BYTES && alarms.some((alarm) => alarm.memberId === id));
-  if (full.length === 0) return undefined;
-  const disks = full.length === 1 ? `The disk of ${namesOf(full)} is` : `The disks of ${namesOf(full)} are`;
-  return {
-    state: "bad",
-    summary: `${disks} full, so the store accepts no more data.`,
-    since,
-    works: WORKS_WHEN_FULL,
-    next: [
-      "Free space there, for example with `journalctl --vacuum-size=200M`, or enlarge the disk. 32 MiB and the size of the last snapshot are enough, and the store then continues by itself.",
-    ],
-  };
+  const full = members.filter((one) => hasFullDisk(one) && alarms.some((alarm) => alarm.memberId === one.id));
+  return full.length === 0 ? undefined : fullDisksOf(full, since);
 }
+
+const fullDisksOf = (full: readonly SeenMember[], since: number | undefined): Diagnosis => ({
+  state: "bad",
+  summary: `${disksOf(full)} full, so the store accepts no more data.`,
+  since,
+  works: WORKS_WHEN_FULL,
+  next: [FREE_SPACE],
+});
 
 const fullStore = (since: number | undefined): Diagnosis => ({
   state: "bad",
@@ -322,10 +346,10 @@ function atRisk({ memberId }: IncidentInput, members: readonly SeenMember[]): Di
       lossesOf(learners).at(-1),
     );
   }
-  const full = members.find(({ freeBytes = Infinity }) => freeBytes < FREE_BYTES_MIN);
-  if (full !== undefined) {
-    const left = Math.floor(full.freeBytes! / 1024 ** 2);
-    return warning(`The disk of ${full.name} is nearly full: ${left} MiB are left.`, "Free some space there, or give it a larger disk.");
+  const full = members.filter(({ freeBytes = Infinity }) => freeBytes < FREE_BYTES_MIN);
+  if (full.length > 0) {
+    const each = full.map((one) => `${disksOf([one])} nearly full: ${Math.floor(one.freeBytes! / 1024 ** 2)} MiB are left.`);
+    return warning(each.join(" "), "Free some space there, or give it a larger disk.");
   }
   const unhealthy = members.find(({ reachable, problem }) => reachable && problem !== undefined);
   if (unhealthy !== undefined) return warning(`${unhealthy.name} has a problem: ${unhealthy.problem}.`, RUN_DOCTOR);
@@ -373,7 +397,8 @@ function problemsOf({ problems = [], freeBytes = null }: Partial<SeenFacts> = {}
 function reportedFields(facts: SeenFacts, newest: number) {
   const { version, commit, appliedIndex, diskBytes, freeBytes, slowestWriteMs, aheadMs, startedAt, certificates = [] } = facts;
   const tls = certificates.length === 0 ? {} : { certificates: [...certificates] };
-  const free = freeBytes === null ? {} : { freeBytes };
+  const isLow = freeBytes !== null && freeBytes < FREE_BYTES_MIN;
+  const free = freeBytes === null ? {} : { freeBytes, ...(isLow && facts.directory !== undefined && { directory: facts.directory }) };
   const build = commit === undefined ? { version } : { version, commit };
   return { ...build, lag: Math.max(0, newest - appliedIndex), diskBytes, ...free, slowestWriteMs, aheadMs, startedAt, ...tls };
 }
