@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { existsSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { IS_WINDOWS, isOwnerOnly, linkDirectory } from "../../test/helpers/platform.ts";
@@ -41,4 +42,13 @@ test("lock() says what to do if the file is not empty", async () => {
   const release = await new NodeFileSystem().lock(path);
   expect(release).toBeDefined();
   release!();
+});
+
+test("lock() prints no warning about SQLite, and hides none of the program", () => {
+  const script = `const { NodeFileSystem } = await import(${JSON.stringify(import.meta.resolve("./node-file-system.ts"))});
+    await new NodeFileSystem().lock(process.argv[1]);
+    process.emitWarning("of the program");`;
+  const { stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", script, `${tempDir("lock")}/lock`], { encoding: "utf8" });
+  expect(stderr).toContain("Warning: of the program");
+  expect(stderr).not.toContain("SQLite");
 });

@@ -8,7 +8,7 @@
  */
 import * as fs from "node:fs";
 import { dirname } from "node:path";
-import { DatabaseSync } from "node:sqlite";
+import type * as Sqlite from "node:sqlite";
 import { errorCode } from "./file-system.ts";
 import type { FileSystem, OpenFile, OpenMode } from "./file-system.ts";
 import { retryRename } from "./retry-rename.ts";
@@ -38,6 +38,20 @@ const FLAGS: Record<OpenMode, string | number> = {
 /** Uses callbacks instead of `fs/promises`, which takes half the time per call. */
 function call<T>(start: (done: (error: NodeJS.ErrnoException | null, value?: T) => void) => void): Promise<T> {
   return new Promise((resolve, reject) => start((error, value) => (error ? reject(error) : resolve(value as T))));
+}
+
+/**
+ * Node 22 and early versions of 24 print a warning when SQLite is loaded, because it is experimental there. Users cannot act on it, and it
+ * is not in the format of the log.
+ */
+function loadSqlite(): typeof Sqlite {
+  const emitWarning: unknown = Reflect.get(process, "emitWarning");
+  process.emitWarning = () => {};
+  try {
+    return process.getBuiltinModule("node:sqlite");
+  } finally {
+    Reflect.set(process, "emitWarning", emitWarning);
+  }
 }
 
 class NodeFile implements OpenFile {
@@ -143,6 +157,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async lock(path: string): Promise<(() => void) | undefined> {
+    const { DatabaseSync } = loadSqlite();
     const database = new DatabaseSync(path, { timeout: 0 });
     try {
       // A journal in a file would need space, and the disk may be full.
