@@ -1,6 +1,7 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
+import { MAGLEV } from "../../test/helpers/node-features.ts";
 import { WAIT_TIMEOUT_MS } from "../../test/helpers/wait-timeout.ts";
 
 const run = async (script: string, ...args: readonly string[]): Promise<string> => {
@@ -87,6 +88,6 @@ while (all.some((one) => (%GetOptimizationStatus(one) & OPTIMIZED) === 0)) for (
 console.log(getHeapStatistics().peak_malloced_memory / 2 ** 20);
 `;
 
-test("the compiler frees the memory of each job, although many others wait", async () => {
+test.skipIf(MAGLEV.isMissing)(`Maglev frees the memory of each job, although many others wait (${MAGLEV.needs})`, async () => {
   expect(Number(await run(COMPILE))).toBeLessThan(100); // about 20, and 200 if V8 is left alone
 });

@@ -28,3 +28,6 @@ export const DEFAULT_CA_SETTER = addedIn("22.19", "24.5");
 
 /** `navigator.locks`. */
 export const WEB_LOCKS = addedIn("24.5");
+
+/** V8's mid-tier compiler, without which Node 22 is built. */
+export const MAGLEV = addedIn("24.0");

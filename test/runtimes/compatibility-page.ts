@@ -58,6 +58,7 @@ Quorate needs Node.js 22.18+ or 24.3+. Some of these versions lack a feature of 
 - [A proxy](../operations/deployment.md#behind-a-proxy) with \`NODE_USE_ENV_PROXY\` needs Node.js 22.21 or 24.5.
 - \`tls.setDefaultCACertificates\` needs Node.js 22.19 or 24.5. \`NODE_EXTRA_CA_CERTS\` works on all versions.
 - Running the store for browsers in a test needs Node.js 24.5, for Web Locks.
+- V8's Maglev compiler, with which the [performance](performance.md) was measured, needs Node.js 24.0.
 - Node.js 22 cannot parse \`using\` and \`await using\`. Compile such a program with TypeScript or a bundler, or release the resource in \`finally\`.
 
 ## Deno
