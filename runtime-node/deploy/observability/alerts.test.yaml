@@ -131,6 +131,29 @@ tests:
               summary: Alarm nospace of member 2a
               description: Writes are refused until it is disarmed.
               runbook: The store is full
+  - name: idempotency keys
+    interval: 1m
+    input_series:
+      - { series: 'quorate_idempotency_bytes{job="quorate",instance="a"}', values: "45x20" }
+      - { series: 'etcd_server_quota_backend_bytes{job="quorate",instance="a"}', values: "100x20" }
+      - { series: 'quorate_namespace_idempotency_bytes{job="quorate",instance="a",namespace="shop"}', values: "50x20" }
+      - { series: 'quorate_namespace_quota_bytes{job="quorate",instance="a",namespace="shop"}', values: "100x20" }
+      - { series: 'quorate_namespace_idempotency_bytes{job="quorate",instance="a",namespace="blog"}', values: "39x20" }
+      - { series: 'quorate_namespace_quota_bytes{job="quorate",instance="a",namespace="blog"}', values: "100x20" }
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: QuorateIdempotencyKeysHigh
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, instance: a }
+            exp_annotations:
+              summary: Idempotency keys have used 90% of their share of the quota
+              description: At the limit, calls with a new key are refused. quorate doctor names the store. Raise its quota, or use fewer keys.
+              runbook: New idempotency keys are refused
+          - exp_labels: { severity: warning, job: quorate, instance: a, namespace: shop }
+            exp_annotations:
+              summary: Idempotency keys have used 100% of their share of the quota
+              description: At the limit, calls with a new key are refused. quorate doctor names the store. Raise its quota, or use fewer keys.
+              runbook: New idempotency keys are refused
   - name: space and alarms of namespaces
     interval: 1m
     input_series:

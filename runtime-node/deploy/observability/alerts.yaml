@@ -169,6 +169,17 @@ groups:
           summary: "Namespace {{ or $labels.exported_namespace $labels.namespace }} has used {{ $value | humanizePercentage }} of its quota"
           description: Compact its history, delete keys, or raise --namespace-quota-bytes.
           runbook: The store is full
+      # They may take half of the quota.
+      - alert: QuorateIdempotencyKeysHigh
+        expr: |
+          2 * quorate_idempotency_bytes{job="quorate"} / etcd_server_quota_backend_bytes{job="quorate"} > 0.8
+          or 2 * quorate_namespace_idempotency_bytes{job="quorate"} / quorate_namespace_quota_bytes{job="quorate"} > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Idempotency keys have used {{ $value | humanizePercentage }} of their share of the quota"
+          description: At the limit, calls with a new key are refused. quorate doctor names the store. Raise its quota, or use fewer keys.
+          runbook: New idempotency keys are refused
       - alert: QuorateNamespaceAlarm
         expr: max by (job, release, namespace, exported_namespace, alarm) (quorate_namespace_alarm{job="quorate"}) > 0
         labels: { severity: critical }
