@@ -16,17 +16,14 @@ import type { DedupLayout, DedupParts } from "./dedup-parts.ts";
 import { prefixOf } from "./names.ts";
 import { REQUEST_ID_PREFIX } from "./request-id.ts";
 import { createdAt, oneKey, putOp, rangeOp, recordOps } from "./requests.ts";
-import { type SharedLease, withSharedLease } from "./session/shared-lease.ts";
+import { ONE_DAY_LEASE, type SharedLease, withSharedLease } from "./session/shared-lease.ts";
 
 export type { DedupParts, DedupRecord } from "./dedup-parts.ts";
 
 /** Prefix of all dedup records. */
 export const DEDUP_PREFIX = "/quorate/dedup/" as Bytes;
-/** The numbers of the lease families are part of lease IDs, so they must not change. Other recipes use those from 256 on. */
-const LEASE_FAMILY = { idempotencyKeys: 1, requestIds: 255 };
-const KEY_RETENTION: SharedLease = { family: LEASE_FAMILY.idempotencyKeys, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
-/** Request IDs need dedup records only at stores that cannot record replies yet. */
-const REQUEST_ID_RETENTION: SharedLease = { family: LEASE_FAMILY.requestIds, sliceMs: 60_000, keepMs: 600_000 };
+/** Request IDs need dedup records only at stores that cannot record replies yet. The family is part of lease IDs. */
+const REQUEST_ID_RETENTION: SharedLease = { family: 255, sliceMs: 60_000, keepMs: 600_000 };
 const KEY_CHARS_MAX = 256;
 const DIGEST_CHARS = 16;
 
@@ -58,7 +55,7 @@ export async function deduplicate<T>(
   }
   const recordKey = (prefixOf(`dedup/${kind}`, name) + (await sha256(key))) as Bytes;
   const digest = (await sha256(JSON.stringify(request))).slice(0, DIGEST_CHARS);
-  const retention = key.startsWith(REQUEST_ID_PREFIX) ? REQUEST_ID_RETENTION : KEY_RETENTION;
+  const retention = key.startsWith(REQUEST_ID_PREFIX) ? REQUEST_ID_RETENTION : ONE_DAY_LEASE;
   const layout = context.dedup ?? singleRecord;
   const runWithLease = (lease: LeaseId): Promise<T> => layout(recordKey, (at) => partsOf(at, digest, lease), operation);
   return withSharedLease(context, retention, runWithLease, { signal });

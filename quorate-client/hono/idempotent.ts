@@ -13,7 +13,7 @@ import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
 import { mayHaveSucceeded } from "../../core/recipes/retry.ts";
-import { sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
+import { ONE_DAY_LEASE, sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
 import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
@@ -85,7 +85,9 @@ export function idempotent(client: ClientSource, options: IdempotentOptions = {}
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
   const retentionMs =
     retention === undefined ? parseDurationOption(options.keep ?? "1d", "keep") : parseDurationOption(retention, "retention");
-  const leases = { claim: sharedLeaseFor(parseDurationOption(ttl, "ttl")), response: sharedLeaseFor(retentionMs) };
+  // `sharedLeaseFor` would keep the responses of a day for up to three.
+  const responseLease = retentionMs === ONE_DAY_LEASE.keepMs ? ONE_DAY_LEASE : sharedLeaseFor(retentionMs);
+  const leases = { claim: sharedLeaseFor(parseDurationOption(ttl, "ttl")), response: responseLease };
   return async (c, next) => {
     const idempotencyKey = c.req.header("idempotency-key");
     if (!idempotencyKey) {

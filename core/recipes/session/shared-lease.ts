@@ -31,6 +31,9 @@ export interface HostWithLeasePolicy extends Host {
   readonly leasePolicy?: LeasePolicy | undefined;
 }
 
+/** For idempotency keys, of which a store may have very many. They are deleted after 24 to 26 hours. The family must not change. */
+export const ONE_DAY_LEASE: SharedLease = { family: 1, sliceMs: 3_600_000, keepMs: 24 * 3_600_000 };
+
 /** First family for caller-chosen lifetimes: one for each power of two. */
 const FAMILIES = 256;
 const SLICE_SECONDS_MIN = 16;
