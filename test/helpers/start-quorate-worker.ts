@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { bundleWorker } from "../../runtime-worker/local/bundle.ts";
 import { OBJECTS, WORKER, compatibility, workerdBinary } from "../../runtime-worker/local/workerd.ts";
 import { freePort } from "./free-port.ts";
+import { limitedEntry } from "./limited-entry.ts";
 import { type ServerProcess, startServer } from "./start-server.ts";
 import { tempDir } from "./temp-dir.ts";
 
@@ -54,7 +55,7 @@ interface WorkerdOptions {
 async function prepareWorkerd(options: WorkerdOptions): Promise<string[]> {
   const { directory, port, vars, entry, alias, objects = OBJECTS, callsLoopback = false } = options;
   mkdirSync(join(directory, "objects"), { recursive: true });
-  await bundleWorker(entry ?? WORKER, join(directory, "worker.js"), alias);
+  await bundleWorker(limitedEntry(entry ?? WORKER), join(directory, "worker.js"), alias);
   const { date, flags } = compatibility();
   const text = (value: string) => JSON.stringify(value);
   const bindings = [

@@ -1,4 +1,4 @@
-/** Runs a Worker module as an edge platform does: bundled, and served by workerd on a local port. */
+/** Runs a Worker module as an edge platform does: bundled, served by workerd on a local port, and within Cloudflare's limits. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -7,6 +7,7 @@ import { build } from "esbuild";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
 import { atEnd } from "./at-end.ts";
 import { freePort } from "./free-port.ts";
+import { limitedEntry } from "./limited-entry.ts";
 import { removeTempDir, tempDir } from "./temp-dir.ts";
 import { untilTrue } from "./until-ready.ts";
 
@@ -33,12 +34,13 @@ export async function startWorker(
   if (program === undefined) throw new Error(`workerd is not available for ${process.platform} on ${process.arch}`);
   const dir = tempDir("worker");
   await build({
-    entryPoints: [entry],
+    entryPoints: [limitedEntry(entry)],
     bundle: true,
     format: "esm",
     target: "es2022",
     platform: "neutral",
     conditions: ["quorate-source"],
+    external: ["node:async_hooks"],
     outfile: join(dir, "worker.js"),
   });
   const port = await freePort();
@@ -51,6 +53,7 @@ const config :Workerd.Config = (
     (name = "main", worker = (
       modules = [(name = "worker.js", esModule = embed "worker.js")],
       compatibilityDate = "${compatibilityDate}",
+      compatibilityFlags = ["nodejs_als"],
       bindings = [${texts.join(", ")}],
     )),
     (name = "internet", network = (allow = ["private", "public"], tlsOptions = (trustBrowserCas = true))),
