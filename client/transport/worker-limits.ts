@@ -7,7 +7,7 @@ import { isWorker } from "./request-context.ts";
 /** Cloudflare does not document these messages, and its errors have no code. The second is for calls through bindings. */
 const NO_SUBREQUESTS_LEFT = /^Too many (subrequests|API requests by single worker invocation)/i;
 
-const QUEUED = "a Worker queues a request while six others of its invocation wait for their headers";
+const QUEUED = "the Worker has held the request back while six others of its invocation waited for their headers";
 
 /** Converts the error with which a Worker refuses to send a request, and returns any other unchanged. */
 export function withSubrequestLimit(error: unknown): unknown {
