@@ -36,7 +36,7 @@ export interface Http1Context {
 interface BodyOutput {
   readonly stream: Writable;
   /** Adds framing to a chunk, if the stream does not. */
-  readonly frame?: (chunk: Bytes) => string;
+  readonly frame?: (chunk: Bytes, lineBytes?: number) => string;
   /** Called once, also if the client has disconnected. */
   readonly end: () => void;
 }
@@ -155,10 +155,10 @@ class Http1Sink implements ReplySink {
     if (socket.destroyed || (isEndless && socket.readableEnded)) queueMicrotask(this.#disconnect);
   }
 
-  write(chunk: Bytes): boolean {
+  write(chunk: Bytes, lineBytes?: number): boolean {
     const { stream, frame } = this.#output;
     if (!this.#isOpen || this.#socket.destroyed) return false;
-    return chunk === EMPTY || stream.write(frame?.(chunk) ?? chunk, "latin1"); // an empty chunk would end the body
+    return chunk === EMPTY || stream.write(frame?.(chunk, lineBytes) ?? chunk, "latin1"); // an empty chunk would end the body
   }
 
   onDrain(resume: () => void): void {

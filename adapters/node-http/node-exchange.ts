@@ -1,9 +1,10 @@
 /** One request on `node:http`: reads its body within the limits, and writes its reply. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
-import { overrideClose } from "../node-internals/node-internals.ts";
+import { overrideClose, takeOverChunking } from "../node-internals/node-internals.ts";
 import { SMALL_REQUEST_BYTES } from "./large-requests.ts";
-import type { ApiReply } from "../../core/api/http/exchange.ts";
+import type { ApiReply, ReplySink } from "../../core/api/http/exchange.ts";
+import { LineFramer, writingLines } from "../../core/api/http/line-chunks.ts";
 import { bodyTooLargeReply, overloadedReply, slowBodyReply } from "../../core/api/http/pages.ts";
 import type { Destination } from "../../core/api/http/pipeline.ts";
 import type { HeaderList } from "../../core/api/http/reply-headers.ts";
@@ -136,7 +137,7 @@ export class NodeExchange extends Http1Exchange {
     this.#releaseOrder = undefined;
   }
 
-  write({ status, body }: ApiReply, headers: HeaderList): void {
+  write({ status, body, isLines }: ApiReply, headers: HeaderList): void {
     const { tracker, queued, buffers } = this.#context;
     const { socket } = this;
     const response = this.#response;
@@ -150,13 +151,33 @@ export class NodeExchange extends Http1Exchange {
       response.on("error", () => this.abort());
       response.once("finish", () => void (this.mustClose && socket.end()));
       if (!socket.destroyed) response.writeHead(status, head).flushHeaders();
-      return this.writeStream(body, { stream: response, end: () => void (socket.destroyed || response.end()) });
+      if (isLines && typeof body === "function") return this.#writeLines(body);
+      return this.writeStream(body, { stream: response, end: () => this.#endStream() });
     }
     if (socket.destroyed) return;
     const hasBody = !isBodiless(this.method, status);
     if (hasBody) head.push("content-length", String(body.length));
     response.writeHead(status, head).end(hasBody ? body : undefined, "latin1");
     if (response.socket === null) buffers.grew(socket);
+  }
+
+  /** Node would make one chunk of each write. Framing them here takes one write for many lines, and no copy of a long one. */
+  #writeLines(body: (sink: ReplySink) => void): void {
+    const stream = this.#response;
+    const restoreChunking = takeOverChunking(stream);
+    if (restoreChunking === undefined)
+      return this.writeStream((sink) => body(writingLines(sink)), { stream, end: () => this.#endStream() });
+    const framer = new LineFramer();
+    const end = (): void => {
+      if (framer.isInChunk) return this.abort();
+      restoreChunking();
+      this.#endStream();
+    };
+    this.writeStream(body, { stream, frame: (text, lineBytes) => framer.frame(text, lineBytes), end });
+  }
+
+  #endStream(): void {
+    if (!this.socket.destroyed) this.#response.end();
   }
 }
 

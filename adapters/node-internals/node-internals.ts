@@ -27,6 +27,17 @@ type Done = (error?: Error | null) => void;
 const internal = (socket: Socket): InternalSocket => socket;
 const unpatched = (socket: Socket): Socket => Object.getPrototypeOf(socket) as Socket;
 
+/**
+ * Makes a response whose head has been sent write its body as it is, so that the caller can frame the chunks.
+ * @returns a function that undoes this, to be called before `end`; undefined if the body is not chunked, or the runtime is not Node
+ */
+export function takeOverChunking(response: ServerResponse): (() => void) | undefined {
+  const isNode = process.versions["deno"] === undefined && process.versions["bun"] === undefined;
+  if (!isNode || !response.chunkedEncoding) return undefined;
+  response.chunkedEncoding = false;
+  return () => void (response.chunkedEncoding = true);
+}
+
 /** The plain socket below a TLS socket. */
 export const tcpSocketOf = (socket: Socket): Socket | undefined => internal(socket)._parent ?? undefined;
 

@@ -6,11 +6,14 @@ import { median } from "../load/load-result.ts";
 import { putRequest, valueOf } from "../load/requests.ts";
 import { runLoad } from "../load/run-load.ts";
 import type { WatchOrder, WatchResult } from "../load/watch-streams.ts";
+import { threadsCpuMs } from "../process-cpu.ts";
 import type { Progress, Row, Target } from "../row.ts";
 
 const PUTS = 1_000;
 const CONNECTIONS = 64;
 const TIMEOUT_MS = 60_000;
+
+const cpuMsOf = (pid: number): number => (process.platform === "linux" ? threadsCpuMs(pid) : Number.NaN);
 
 interface FanOut {
   readonly title: string;
@@ -40,10 +43,12 @@ export async function watchFanOut(
       const rates = servers.map((): number[] => []);
       for (let round = 0; round <= options.rounds; round++) {
         for (const [n, server] of servers.entries()) {
+          const cpuMsBefore = cpuMsOf(server.pid);
           const { events, seconds } = await fanOut(server.port, one, `/watched/${at}-${round}/`);
           if (round === 0) continue;
           rates[n]?.push(events / seconds);
-          options.progress(`${one.title} round ${round} ${list[n]?.name}: ${Math.round(events / seconds)} events/s`);
+          const cpu = `${((1_000 * (cpuMsOf(server.pid) - cpuMsBefore)) / events).toFixed(2)} µs of server CPU per event`;
+          options.progress(`${one.title} round ${round} ${list[n]?.name}: ${Math.round(events / seconds)} events/s, ${cpu}`);
         }
       }
       const [ours, etcd] = rates.map(median);

@@ -77,6 +77,17 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     expect(String(await noticed)).toMatch(/Lease \d+ is expired or revoked/);
   });
 
+  test("watch: simultaneous changes arrive in one response each", SEQUENTIAL, async ({ expect }) => {
+    const counts: number[] = [];
+    const watcher = await client.watch().prefix("instances/").create();
+    watcher.on("data", ({ events }) => counts.push(events.length));
+    const keys = Array.from({ length: 10 }, (_, at) => `instances/${at}`);
+    await Promise.all(keys.map((key) => client.put(key).value("")));
+    await Promise.all(keys.map((key) => client.delete().key(key)));
+    await expect.poll(() => counts).toEqual(Array<number>(20).fill(1));
+    await watcher.cancel();
+  });
+
   test("watch: keys and prefixes, and from a revision", SEQUENTIAL, async ({ expect }) => {
     const events: string[] = [];
     const watcher = await client.watch().prefix("seen/").create();

@@ -1,9 +1,11 @@
 """etcd3gw (the JSON gateway, as OpenStack uses it): keys, leases, locks, watches, transactions."""
+import queue
 import sys
 import threading
 
 import etcd3gw
 from etcd3gw.utils import _encode
+from etcd3gw.watch import Watcher
 
 host, port = sys.argv[1], int(sys.argv[2])
 client = etcd3gw.Etcd3Client(host=host, port=port, api_path="/v3/")
@@ -58,6 +60,26 @@ assert next(events)["type"] == "DELETE"
 cancel()
 threading.Timer(0.5, lambda: client.put("once", "x")).start()
 assert client.watch_once("once", timeout=20)["kv"]["value"] == b"x"
+
+
+def watched_types(start, count):
+    """The client parses each HTTP chunk as one response, and its watch ends silently at the first that is not."""
+    seen = queue.Queue()
+    watcher = Watcher(client, "many/", seen.put, range_end="many0", start_revision=start)
+    try:
+        return {seen.get(timeout=20).get("type", "PUT") for _ in range(count)}
+    finally:
+        watcher.stop()
+
+
+# Each case has its own watch, because etcd 3.4 sends the line break after a large response as another chunk.
+start = int(client.status()["header"]["revision"]) + 1
+for batch in range(20):
+    puts = [{"request_put": {"key": _encode(f"many/{batch}/{n}"), "value": _encode("x" * 100)}} for n in range(100)]
+    client.transaction({"success": puts})
+assert watched_types(start, 2000) == {"PUT"}
+client.delete_prefix("many/")
+assert watched_types(start + 20, 2000) == {"DELETE"}
 
 # locks
 lock, other = client.lock("resource", ttl=30), client.lock("resource", ttl=30)

@@ -12,6 +12,7 @@ import type { Pipeline } from "./pipeline.ts";
 import { type HeaderList, ReplyHeaders } from "./reply-headers.ts";
 import type { TextSocket } from "./text-socket.ts";
 import { Exchange, isBodiless } from "./transport.ts";
+import { writingLines } from "./line-chunks.ts";
 
 /** What a host knows about the connection of a request. */
 export interface ConnectionInfo {
@@ -181,7 +182,7 @@ class FetchExchange extends Exchange {
     this.#resolve(new Response(null, { status: 500 }));
   }
 
-  toResponse({ status, body }: ApiReply, list: HeaderList): Response {
+  toResponse({ status, body, isLines }: ApiReply, list: HeaderList): Response {
     const listener = this.#listener;
     if (listener !== undefined) listener.isFinite = typeof body !== "function";
     if (listener !== undefined && typeof body === "string") {
@@ -200,7 +201,10 @@ class FetchExchange extends Exchange {
     if (typeof body === "function" && this.header("accept-encoding") !== undefined) headers.append("cache-control", "no-transform");
     const isHead = this.method === "HEAD";
     const hungUp = isHead ? AbortSignal.abort() : (listener?.finished() ?? this.#signal);
-    const stream = typeof body === "function" ? streamOf(body, hungUp, listener, this.#onStream?.()) : streamOfChunks(body, hungUp);
+    const stream =
+      typeof body === "function"
+        ? streamOf((sink) => body(isLines ? writingLines(sink) : sink), hungUp, listener, this.#onStream?.())
+        : streamOfChunks(body, hungUp);
     // On Node, the signal of a request stops following its source once the request has been garbage-collected.
     streamRequests.set(stream, this.#request);
     return new Response(isHead ? null : stream, { status, headers });

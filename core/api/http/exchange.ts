@@ -113,8 +113,11 @@ export interface Subrequest extends Required<Pick<ApiRequest, "method" | "body" 
 
 /** Receives a streaming reply. */
 export interface ReplySink {
-  /** @returns false if the client is slow: wait for `onDrain` before writing more */
-  write(chunk: Bytes): boolean;
+  /**
+   * @param lineBytes with `ApiReply.isLines`, if the chunk begins a line that later ones complete: the length of that line
+   * @returns false if the client is slow: wait for `onDrain` before writing more
+   */
+  write(chunk: Bytes, lineBytes?: number): boolean;
   onDrain(resume: () => void): void;
   /** Called once when the client disconnects or the server closes the stream, also after `end`. */
   onClose(closed: () => void): void;
@@ -132,6 +135,8 @@ export interface ApiReply {
    * called once, after the headers have been sent.
    */
   readonly body: Bytes | AsyncIterable<Bytes> | ((sink: ReplySink) => void);
+  /** For a stream: whether each of its lines must be one chunk in HTTP/1, however they are written. */
+  readonly isLines?: boolean;
   /** Releases the body. The host may call this once it no longer needs it. */
   readonly sent?: () => void;
   /** With status 101: takes over the WebSocket after the handshake. */

@@ -74,7 +74,7 @@ export class OpenRequests {
   #sink(sink: ReplySink): ReplySink {
     const { onClose, isClosed } = this.#untilClosed(sink, () => sink.end());
     return {
-      write: (chunk) => !isClosed() && sink.write(chunk),
+      write: (chunk, lineBytes) => !isClosed() && sink.write(chunk, lineBytes),
       onDrain: (resume) => sink.onDrain(resume),
       onClose,
       end: () => void (isClosed() || sink.end()),

@@ -55,7 +55,7 @@ function withChangedErrors(sink: ReplySink): ReplySink {
     return message === undefined ? chunk : (`{"error":${errorBody(code!, message)}}` as Bytes);
   };
   return {
-    write: (chunk) => sink.write(lineOf(chunk)),
+    write: (chunk, lineBytes) => sink.write(lineOf(chunk), lineBytes),
     onDrain: (resume) => sink.onDrain(resume),
     onClose: (closed) => sink.onClose(closed),
     end: () => sink.end(),

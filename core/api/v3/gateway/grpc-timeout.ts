@@ -79,7 +79,7 @@ function endingSink(sink: ReplySink, limit: Limit): ReplySink {
     end();
   });
   return {
-    write: (chunk) => sink.write(chunk),
+    write: (chunk, lineBytes) => sink.write(chunk, lineBytes),
     onDrain: (resume) => sink.onDrain(resume),
     onClose: (closed) =>
       sink.onClose(() => {

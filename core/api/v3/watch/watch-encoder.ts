@@ -26,18 +26,48 @@ const WHOLE_BYTES_MAX = 4 * 1024;
 /** Beyond this size, only the length is cached, and the remainder is re-encoded as each client reads. */
 const LONG_CACHED_BYTES_MAX = 8 * 1024 * 1024;
 
+/** Size up to which the responses for consecutive revisions are joined, so that they take one write. */
+const JOINED_BYTES_MAX = 128 * 1024;
+
 /** Fields of a control response: one without events. */
 export type WatchControl = Partial<Omit<WatchResponseMessage, "header" | "events" | "fragment">>;
 
 /**
  * An encoded message, or the chunks of a large one. An empty chunk is a yield point. A consumer that stops early must close the generator.
  */
-export type Encoded = Bytes | Parts | Generator<Bytes, void, void>;
+export type Encoded = Bytes | Parts | Chunks;
+
+export type Chunks = Generator<Bytes | MessageStart, void, void>;
+
+/** The first chunk of a message that has several. */
+export interface MessageStart {
+  readonly text: Bytes;
+  /** Length of the whole message. */
+  readonly messageBytes: number;
+}
 
 /** A message whose body is shared by many streams. Both parts are written together, but not concatenated. */
 export interface Parts {
   readonly head: Bytes;
   readonly shared: Bytes;
+}
+
+/** Encodes one list after the other, and joins short messages. */
+function* inSequence(lists: Revisions, encode: (list: readonly WatchEvent[]) => Encoded): Chunks {
+  let joined = EMPTY;
+  for (const list of lists) {
+    const encoded = encode(list);
+    if (typeof encoded === "string") joined = (joined + encoded) as Bytes;
+    else {
+      if (joined !== EMPTY) yield joined;
+      joined = EMPTY;
+      yield* "shared" in encoded ? [encoded.head, encoded.shared] : encoded;
+    }
+    if (joined.length < JOINED_BYTES_MAX) continue;
+    yield joined;
+    joined = EMPTY;
+  }
+  if (joined !== EMPTY) yield joined;
 }
 
 /** The events of a long batch, which are encoded in slices and once for all watchers that read them at the same time. */
@@ -81,12 +111,35 @@ class LongBatch {
   }
 }
 
+/** The events of a batch, with one list for each revision. */
+type Revisions = readonly (readonly WatchEvent[])[];
+
+const revisionOf = (events: readonly WatchEvent[]): number => events[0]!.kv.modRevision;
+
+/** @param events of several revisions */
+function divideByRevision(events: readonly WatchEvent[]): Revisions {
+  const lists: WatchEvent[][] = [];
+  const lastRevision = events.at(-1)!.kv.modRevision;
+  for (let from = 0, to = 0; from < events.length; from = to) {
+    const revision = events[from]!.kv.modRevision;
+    // Only the last revision can be very long.
+    if (revision === lastRevision) to = events.length;
+    while (events[to]?.kv.modRevision === revision) to++;
+    lists.push(events.slice(from, to));
+  }
+  return lists;
+}
+
 export class WatchEncoder {
   readonly #member: Member;
   readonly #format: WatchFormat;
   readonly #fragmentBytesMax: number;
   #events = new Map<WatchEvent, Bytes>();
   #lists = new Map<readonly WatchEvent[], Bytes>();
+  /** The responses for a batch, as last encoded. Most streams have one watch, and so the same ID. */
+  #joined = new Map<readonly WatchEvent[], { readonly watchId: string; readonly text: Bytes }>();
+  /** Outlasts a round, so that slow streams share the lists of a large batch, and so their encodings. */
+  readonly #divided = new WeakMap<readonly WatchEvent[], Revisions>();
   readonly #long = new Map<readonly WatchEvent[], LongBatch>();
   #cachedBytes = 0;
   /** Term of the current round, during which it cannot change; null between rounds. */
@@ -111,6 +164,7 @@ export class WatchEncoder {
     // Not `clear`: see "Requests leave no long-lived garbage" in docs/internals/decisions.md.
     this.#events = new Map();
     this.#lists = new Map();
+    this.#joined = new Map();
     this.#cachedBytes = 0;
   }
 
@@ -124,7 +178,24 @@ export class WatchEncoder {
     return { clusterId, memberId, revision, raftTerm: this.#term ?? this.#member.term };
   }
 
-  /** Encodes a batch of events. @param revision revision for the header */
+  /** Encodes a batch of events as one response for each revision. @param hasFragments see `fragments` */
+  eachRevision(watchId: string, events: readonly WatchEvent[], hasFragments: boolean): Encoded {
+    const encode = (list: readonly WatchEvent[]): Encoded => this[hasFragments ? "fragments" : "events"](watchId, revisionOf(list), list);
+    if (revisionOf(events) === events.at(-1)!.kv.modRevision) return encode(events);
+    const joined = this.#joined.get(events);
+    if (joined?.watchId === watchId) return joined.text;
+    const lists = this.#divided.get(events) ?? divideByRevision(events);
+    this.#divided.set(events, lists);
+    const isSmall = events.length <= SLICE_EVENTS && eventsBytes(events) <= JOINED_BYTES_MAX;
+    if (!isSmall) return inSequence(lists, encode);
+    // Together they are below the size of a fragment, which is at least half a megabyte.
+    const text = lists.map((list) => this.#response(watchId, revisionOf(list), false, list)).join("") as Bytes;
+    this.#joined.set(events, { watchId, text });
+    this.#cachedBytes += text.length;
+    return text;
+  }
+
+  /** Encodes a batch of events as one response. @param revision revision for the header */
   events(watchId: string, revision: number, events: readonly WatchEvent[]): Encoded {
     const bytes = events.length <= SLICE_EVENTS ? eventsBytes(events) : Infinity;
     if (bytes <= (this.#format.isInParts ? WHOLE_BYTES_MAX : SLICE_BYTES)) return this.#response(watchId, revision, false, events);
@@ -137,14 +208,14 @@ export class WatchEncoder {
     return { head, shared: (text + after) as Bytes };
   }
 
-  *#longResponse(response: WatchResponseMessage, events: readonly WatchEvent[]): Generator<Bytes, void, void> {
+  *#longResponse(response: WatchResponseMessage, events: readonly WatchEvent[]): Chunks {
     const text = this.#long.get(events) ?? new LongBatch(events, this.#format);
     this.#long.set(events, text);
     text.readers++;
     try {
       while (text.encodeMore()) yield EMPTY;
       const [before, after] = this.#format.around(response, text.bytes);
-      yield before;
+      yield { text: before, messageBytes: before.length + text.bytes + after.length };
       yield* text.chunks();
       yield after;
     } finally {
@@ -158,7 +229,7 @@ export class WatchEncoder {
     return isSmall || events.length < 2 ? this.events(watchId, revision, events) : this.#split(watchId, revision, events);
   }
 
-  *#split(watchId: string, revision: number, events: readonly WatchEvent[]): Generator<Bytes, void, void> {
+  *#split(watchId: string, revision: number, events: readonly WatchEvent[]): Chunks {
     const whole = { ...WATCH_RESPONSE.defaults, header: this.#header(revision), watchId };
     const sizes: number[] = [];
     let size = protobufSize(WATCH_RESPONSE, whole);

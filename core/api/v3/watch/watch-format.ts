@@ -41,7 +41,7 @@ export const JSON_WATCH: WatchFormat = {
     return (lead + jsonOfKeyValue(kv) + (prev === null ? "}" : `,"prev_kv":${jsonOfKeyValue(prev)}}`)) as Bytes;
   },
   separator: ",",
-  isInParts: false, // some clients treat each chunk as a message
+  isInParts: false, // each line is framed as a chunk, which copies it
   control: (response) => streamMessage(jsonOfResponse(response)),
   /** The list is the last field of the message. */
   around(response) {

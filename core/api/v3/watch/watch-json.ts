@@ -45,7 +45,7 @@ export function watchHandler(service: WatchService, onInternalError: OnInternalE
     } catch (error) {
       return refusedStream(error, onInternalError, request);
     }
-    return { status: 200, headers: HEADERS, body: (sink) => open(request, body, sink) };
+    return { status: 200, headers: HEADERS, isLines: true, body: (sink) => open(request, body, sink) };
   };
 }
 

@@ -5,6 +5,9 @@
  * Message order: control responses (created, canceled, progress) follow the order of their requests. A watch's events come after its
  * `created`, and never after its `canceled`. Watches are polled round-robin, so that a busy one does not delay others.
  *
+ * Each revision after the creation of a watch gets its own response, because some clients read only the first event of one. Only the
+ * history before it is merged.
+ *
  * Source: etcd 3.4's v3rpc/watch.go and mvcc/watcher.go, and replies of a running etcd.
  */
 import { type Bytes, EMPTY, ZERO, standalone } from "../../../bytes/bytes.ts";
@@ -16,7 +19,7 @@ import type { SecretFilter } from "../../auth/secret-filter.ts";
 import type { WatchPermission } from "../../auth/watch-permission.ts";
 import type { ReplySink } from "../../http/exchange.ts";
 import { FILTER_TYPE, type WatchCreateRequestMessage, type WatchRequestMessage } from "../codec/messages.ts";
-import type { WatchEncoder } from "./watch-encoder.ts";
+import type { Chunks, MessageStart, WatchEncoder } from "./watch-encoder.ts";
 
 /** Buffered output is written at this size. */
 const WRITE_BYTES_MAX = 256 * 1024;
@@ -56,6 +59,8 @@ interface Watch {
   readonly watcher: Watcher;
   /** Progress below this is never reported: the client would resume from there and get events that it did not request. */
   readonly startRevision: number;
+  /** The revision of the store when the watch was created. */
+  readonly createdAt: number;
   /** Where the client would resume, by what it has been sent. */
   resumeAt: number;
   readonly fragment: boolean;
@@ -95,8 +100,8 @@ export class WatchStream {
   readonly #watches = new Map<string, Watch>();
   #readyQueue: Watch[] = [];
   #controls: Bytes[] = [];
-  /** Remaining chunks of a large message. Nothing else is sent until it is complete. */
-  #remainder: Generator<Bytes, void, void> | null = null;
+  /** Remaining chunks of a large batch. Nothing else is sent until it is complete. */
+  #remainder: Chunks | null = null;
   /** The shared part that completes the gathered output: see `Parts`. */
   #shared = EMPTY;
   /** Number of progress requests to answer when everything has been sent. */
@@ -193,6 +198,7 @@ export class WatchStream {
       range: { key, end },
       watcher,
       startRevision,
+      createdAt: revision,
       resumeAt: startRevision > 0 ? startRevision : revision,
       fragment: request.fragment,
       progressNotify: request.progressNotify,
@@ -335,11 +341,11 @@ export class WatchStream {
     this.#checkSome();
     this.#notifySome();
     while (!this.#closed && !this.#blocked && this.#spent < budget) {
-      const text = this.#gather();
-      if (text === EMPTY) break;
+      const chunk = this.#gather();
+      if (chunk === EMPTY) break;
       const shared = this.#shared;
       this.#shared = EMPTY;
-      const isWritable = this.#sink.write(text);
+      const isWritable = typeof chunk === "string" ? this.#sink.write(chunk) : this.#sink.write(chunk.text, chunk.messageBytes);
       if (!(shared === EMPTY ? isWritable : this.#sink.write(shared))) this.#block();
     }
     const isScanning = this.#unchecked !== null || this.#unnotified !== null;
@@ -356,10 +362,10 @@ export class WatchStream {
   }
 
   /** The next chunk to write; empty if there is nothing to send now. */
-  #gather(): Bytes {
+  #gather(): Bytes | MessageStart {
     const next = this.#remainder?.next();
     if (next?.done === false) {
-      this.#spent += next.value === EMPTY ? ROUND_BYTES_MAX : next.value.length;
+      if (typeof next.value === "string") this.#spent += next.value === EMPTY ? ROUND_BYTES_MAX : next.value.length;
       return next.value;
     }
     this.#remainder = null;
@@ -430,7 +436,10 @@ export class WatchStream {
     watch.quiet = false;
     watch.resumeAt = taken.events.at(-1)!.kv.modRevision + 1;
     this.#seenRevision = Math.max(this.#seenRevision, taken.revision);
-    const encoded = encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events);
+    const isHistory = taken.events[0]!.kv.modRevision <= watch.createdAt;
+    const encoded = isHistory
+      ? encoder[watch.fragment ? "fragments" : "events"](watch.id, taken.revision, taken.events)
+      : encoder.eachRevision(watch.id, taken.events, watch.fragment);
     if (typeof encoded === "string") return encoded;
     if ("shared" in encoded) {
       if (this.#watches.size > FEW_WATCHES) return (encoded.head + encoded.shared) as Bytes;

@@ -177,6 +177,21 @@ describe("events", () => {
     ]);
   });
 
+  it.each([1, 200_000, 1_200_000])("of each revision have their own response, also with a last value of %i bytes", async (bytes) => {
+    const calls = [open(createPrefix("k")), open(createPrefix("k", { watch_id: 7 }))];
+    for (const call of calls) await call.until(1);
+    const pair = txnOf([], [putOp(ascii("k2"), EMPTY), putOp(ascii("k3"), EMPTY)]);
+    await Promise.all([put("k1"), member.propose({ kind: "txn", ...pair }), put("k4", "v".repeat(bytes))]);
+    const expected = [
+      { at: "2", events: ["k1@2"] },
+      { at: "3", events: ["k2@3", "k3@3"] },
+      { at: "4", events: ["k4@4"] },
+    ];
+    expect((await shortLines(calls[0]!, 4)).slice(1)).toEqual(expected);
+    expect((await shortLines(calls[1]!, 4)).slice(1)).toEqual(expected.map((line) => ({ ...line, watch_id: "7" })));
+    expect(calls[0]!.chunks[1]).toContain(b64("k3")); // several responses in one write
+  });
+
   it("from history come after `created`, followed by new ones", async () => {
     await put("a");
     await put("b");
