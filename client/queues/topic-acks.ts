@@ -24,14 +24,17 @@ export class TopicAcks {
   #wanted = 0;
   #saved = 0;
   #saving: Promise<void> | undefined;
+  /** The position in a store that has gone back, before this reader wrote to it. Its events may not be those that were acknowledged. */
+  #restoredPosition = Infinity;
+  #isStopped = false;
 
   /** @param key of the cursor @param start the position after which the reader begins */
-  constructor(context: RecipeContext, key: Bytes, cursor: Cursor, start: number, writer = context.host.randomBytes(8).join()) {
+  constructor(context: RecipeContext, key: Bytes, cursor: Cursor, start: number) {
     this.#context = context;
     this.#key = key;
     this.#cursor = cursor;
     this.#start = start;
-    this.#writer = writer;
+    this.#writer = context.host.randomBytes(8).join();
   }
 
   /** Warns if the caller may not save its position. It is not refused, because a program may only follow the cursor of another. */
@@ -47,16 +50,21 @@ export class TopicAcks {
     }
   }
 
-  /** The same reader in a store that has lost its data. */
-  restarted(): TopicAcks {
-    return new TopicAcks(this.#context, this.#key, this.#cursor, 0, this.#writer);
+  /**
+   * Call it when the store has lost its data. Later acknowledgements are ignored, because their events are lost or delivered again.
+   * @returns the highest position that can be right in that store
+   */
+  async stop(): Promise<number> {
+    this.#isStopped = true;
+    await this.#saving?.catch(() => {}); // `ack` reports it
+    return this.#restoredPosition;
   }
 
   /** Returns when this event or a later one is saved. @throws QuorateError `conflict`; the signal's reason */
   async ack(revision: number, signal: AbortSignal | undefined): Promise<void> {
     signal?.throwIfAborted();
     this.#wanted = Math.max(this.#wanted, revision);
-    while (this.#saved < revision) {
+    while (this.#saved < revision && !this.#isStopped) {
       this.#saving ??= this.#trySave(this.#wanted).finally(() => (this.#saving = undefined));
       await unlessAborted(this.#saving, signal);
     }
@@ -67,11 +75,14 @@ export class TopicAcks {
     const value = formatCursor({ after, writer: this.#writer }, this.#context.host.clockMs());
     const put = await putOwnAt(this.#context, this.#key, value, this.#cursor.modRevision, {});
     if (put.done) {
+      const isEventLost = put.revision <= after;
+      if (isEventLost) this.#restoredPosition = Math.min(this.#restoredPosition, this.#cursor.after);
       this.#cursor = { after, modRevision: put.revision };
       this.#saved = after;
       return;
     }
     const hasGoneBack = (put.now?.modRevision ?? 0) < this.#cursor.modRevision;
+    if (hasGoneBack) this.#restoredPosition = Math.min(this.#restoredPosition, positionIn(put.now) || 0);
     // The store has lost this event. As a position, its number would skip those that the store has now.
     if (hasGoneBack && after > (await readKeys(this.#context, readOf(oneKey(this.#key)))).revision) {
       this.#saved = after;

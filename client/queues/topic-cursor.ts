@@ -36,6 +36,17 @@ export function parseCursor(kv: KeyValue | undefined): SavedCursor {
   };
 }
 
+/**
+ * Where a consumer continues in a store that has lost its data.
+ * @param cursor as that store has it @param positionMax see `TopicAcks.stop`
+ */
+export function afterLoss(cursor: SavedCursor, positionMax = Infinity): SavedCursor {
+  // An event is older than its acknowledgement, unless it belongs to the data that is lost.
+  const limit = Math.min(positionMax, cursor.after);
+  const after = limit < cursor.modRevision ? limit : 0;
+  return after === cursor.after ? cursor : { ...cursor, after, checkpoint: undefined };
+}
+
 export function formatCursor({ after, checkpoint, writer }: Pick<SavedCursor, "after" | "checkpoint" | "writer">, atMs: number): Bytes {
   const note = checkpoint ? `${checkpoint.hasGap ? "reset" : "complete"}=${checkpoint.revision} ` : "";
   return `${after} at=${Math.floor(atMs)} ${note}${writer}` as Bytes;

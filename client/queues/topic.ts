@@ -8,18 +8,20 @@ import {
   type PublishOptions,
   type Retention,
   type TopicEvent,
+  type TopicStep,
   cursorKey,
   parseAfter,
   readCursorKey,
   setRetention,
   subscribe,
 } from "../../core/recipes/queues/topic.ts";
+import { withRetries } from "../../core/recipes/retry.ts";
 import { firstResponse } from "../../core/recipes/unlimited-wait.ts";
 import { deleteTopic } from "../operations/deletion.ts";
 import { publish, readEvents } from "./topic-operations.ts";
 import { TopicAcks } from "./topic-acks.ts";
 import { TopicCheckpoints } from "./topic-checkpoints.ts";
-import { parseCursor } from "./topic-cursor.ts";
+import { type SavedCursor, afterLoss, parseCursor } from "./topic-cursor.ts";
 import { CallOrder } from "../operations/call-order.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { type ValueSource, tryDecode, withValue } from "../keys/decode.ts";
@@ -92,11 +94,15 @@ export class Topic<T, In = T> {
 
   /** Reads up to `limit` events without waiting. Without `after` and `consumer`, it starts at the oldest retained one. */
   async read({ consumer, ...options }: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
-    const { position, checkpoints, messageOf } = await this.#openConsumer(consumer, options.after, options.signal);
-    const after = parseAfter(options.after ?? position ?? 0);
+    const { cursor, checkpoints, acks } = await this.#openConsumer(consumer, options.after, options.signal);
+    const after = parseAfter(options.after ?? cursor?.after ?? 0);
     const page = checkpoints?.read(options) ?? readEvents(this.#context, this.#name, { ...options, after });
     const { events, more, revision, reset = false } = await page;
     const hasLostData = reset && after > revision;
+    const saved = hasLostData && cursor ? afterLoss(cursor).after : 0;
+    if (consumer !== undefined && saved > 0 && saved < after)
+      return { ...(await this.read({ ...options, consumer, after: saved })), reset };
+    const messageOf = (event: TopicEvent) => this.#messageOf(event, acks);
     return { events: await Promise.all(events.map(messageOf)), after: hasLostData ? 0 : after, more, reset };
   }
 
@@ -110,38 +116,47 @@ export class Topic<T, In = T> {
   async *subscribe(options: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
     const { after, consumer, signal } = options;
     warnUnknown(this.#context.host, "topic.subscribe", options, ["after", "consumer", "signal"]);
-    let opened: Consumer<T>;
     try {
-      opened = await firstResponse(this.#context, () => this.#openConsumer(consumer, after, signal), { signal, isLongLived: true });
+      let opened = await firstResponse(this.#context, () => this.#openConsumer(consumer, after, signal), { signal, isLongLived: true });
+      void opened.acks?.warnIfRefused(signal);
+      for (let from = after ?? opened.cursor?.after; ;) {
+        const steps =
+          opened.checkpoints?.subscribe({ signal }) ??
+          subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) });
+        const hasLostData = yield* this.#deliver(steps, opened.acks);
+        if (!hasLostData) return;
+        const positionMax = await opened.acks!.stop();
+        const readCursor = () => readCursorKey(this.#context, this.#name, consumer!, { signal });
+        const saved = await withRetries(this.#context, readCursor, { signal, until: Infinity });
+        const cursor = afterLoss(parseCursor(saved), positionMax);
+        from = cursor.after;
+        opened = this.#consumerAt(consumer!, cursor, after === undefined ? undefined : from);
+        yield { kind: "reset", revision: from };
+      }
     } catch (error) {
-      if (signal?.aborted) return;
-      throw error;
-    }
-    void opened.warnIfRefused?.(signal);
-    const from = after ?? opened.position;
-    const steps =
-      opened.checkpoints?.subscribe({ signal }) ??
-      subscribe(this.#context, this.#name, { signal, ...(from === undefined ? {} : { after: from }) });
-    for await (const step of steps) {
-      // The store has lost its data. The numbers that were acknowledged would hide the lower ones that follow.
-      if (step.kind === "reset" && step.revision === 0) opened.restart?.();
-      yield step.kind === "reset" ? step : await opened.messageOf(step);
+      if (!signal?.aborted) throw error;
     }
   }
 
-  async #openConsumer(consumer: string | undefined, after: number | undefined, signal: AbortSignal | undefined): Promise<Consumer<T>> {
-    if (consumer === undefined) return { position: undefined, messageOf: (event) => this.#messageOf(event, undefined) };
-    const cursor = parseCursor(await readCursorKey(this.#context, this.#name, consumer, { signal }));
-    let acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
-    const restart = (): void => void (acks = acks.restarted());
+  /** @returns true if it has stopped because the store has lost its data, and may have an earlier cursor for this consumer */
+  async *#deliver(steps: AsyncIterable<TopicStep>, acks: TopicAcks | undefined): AsyncGenerator<TopicMessage<T>, boolean, void> {
+    for await (const step of steps) {
+      if (step.kind === "event") yield await this.#messageOf(step, acks);
+      else if (step.revision === 0 && acks !== undefined) return true;
+      else yield step;
+    }
+    return false;
+  }
+
+  async #openConsumer(consumer: string | undefined, after: number | undefined, signal: AbortSignal | undefined): Promise<Consumer> {
+    if (consumer === undefined) return {};
+    return this.#consumerAt(consumer, parseCursor(await readCursorKey(this.#context, this.#name, consumer, { signal })), after);
+  }
+
+  #consumerAt(consumer: string, cursor: SavedCursor, after: number | undefined): Consumer {
+    const acks = new TopicAcks(this.#context, cursorKey(this.#name, consumer), cursor, after ?? cursor.after);
     const checkpoints = after === undefined ? new TopicCheckpoints(this.#context, this.#name, consumer, cursor) : undefined;
-    return {
-      position: cursor.after,
-      checkpoints,
-      restart,
-      warnIfRefused: (stop) => acks.warnIfRefused(stop),
-      messageOf: (event) => this.#messageOf(event, acks),
-    };
+    return { cursor, acks, checkpoints };
   }
 
   async #messageOf({ revision, value }: TopicEvent, acks: TopicAcks | undefined): Promise<TopicPage<T>["events"][number]> {
@@ -157,15 +172,11 @@ export class Topic<T, In = T> {
   }
 }
 
-interface Consumer<T> {
-  /** The saved position; undefined if the consumer has no name. */
-  readonly position: number | undefined;
+/** Empty for a reader without a name. */
+interface Consumer {
+  readonly cursor?: SavedCursor;
+  /** Shared by all messages of the reader. */
+  readonly acks?: TopicAcks;
   /** Only for a reader that starts at the saved position. */
   readonly checkpoints?: TopicCheckpoints | undefined;
-  /** Lets later events be acknowledged although their numbers are lower. */
-  readonly restart?: () => void;
-  /** See `TopicAcks.warnIfRefused`. */
-  readonly warnIfRefused?: (signal: AbortSignal | undefined) => Promise<void>;
-  /** Decodes an event. The messages of one consumer share its cursor. */
-  readonly messageOf: (event: TopicEvent) => Promise<TopicPage<T>["events"][number]>;
 }

@@ -108,6 +108,52 @@ describe("after the store has lost its data", () => {
     expect([event.value, (await fresh.topic("t").read({ consumer: "me" })).after]).toEqual(["new", first]);
   });
 
+  /** A topic with the events "done" and "open" and a cursor between them, as in an earlier copy of the store. */
+  async function fillCopy(q: FullClient): Promise<number> {
+    const done = await q.topic("t", text).publish("done");
+    await (await q.topic("t", text).read({ consumer: "me" })).events[0]!.ack();
+    await q.topic("t", text).publish("open");
+    return done;
+  }
+
+  test.each([{}, { after: 0 }])("a consumer that began with %j continues from the cursor in an earlier copy", async (start) => {
+    const { q, fresh, signal, lose } = await replaceableStore();
+    await q.topic("t", text).publish("lost");
+    const steps = q.topic("t", text).subscribe({ consumer: "me", signal, ...start });
+    const nextEvent = async () => (await steps.next()).value as { revision: number; ack(): Promise<void> };
+    await (await nextEvent()).ack();
+    const done = await fillCopy(fresh);
+    lose();
+    expect((await steps.next()).value).toEqual({ kind: "reset", revision: done });
+    const open = await nextEvent();
+    await open.ack();
+    expect([open, await fresh.topic("t").read({ consumer: "me" })]).toMatchObject([{ value: "open" }, { after: open.revision }]);
+  });
+
+  test("the acknowledgement of a lost event does not make its consumer skip those of the copy", async () => {
+    const { q, fresh, signal, lose } = await replaceableStore();
+    await q.topic("t", text).publish("lost");
+    const steps = q.topic("t", text).subscribe({ consumer: "me", signal });
+    const inProgress = (await steps.next()).value as { ack(): Promise<void> };
+    await fresh.topic("t", text).publish("new");
+    lose();
+    await inProgress.ack();
+    expect((await steps.next()).value).toEqual({ kind: "reset", revision: 0 });
+    expect((await steps.next()).value).toMatchObject({ value: "new" });
+  });
+
+  test("a consumer that reads pages continues from the cursor in an earlier copy", async () => {
+    const { q, fresh, lose } = await replaceableStore();
+    const after = await q.topic("t", text).publish("lost");
+    const done = await fillCopy(fresh);
+    lose();
+    expect(await q.topic("t", text).read({ consumer: "me", after })).toMatchObject({
+      reset: true,
+      after: done,
+      events: [{ value: "open" }],
+    });
+  });
+
   test("a subscriber gets a reset although the new store has passed its last event", async () => {
     const { q, fresh, signal, lose } = await replaceableStore({ ...v1Wire(), watchForms: ["poll"] } as Wire);
     const last = await q.topic("t", text).publish("old");
