@@ -234,6 +234,7 @@ export {
   whenSize,
 } from "../core/recipes/registry/groups.ts";
 export { type JoinOptions, Membership } from "./registry/membership.ts";
+export type { StaleOptions } from "../core/recipes/watch-supervisor.ts";
 export type { RegistrationOptions } from "./registry/registration.ts";
 export {
   type ConfigChange,

@@ -7,6 +7,7 @@ import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import type { Duration } from "../core/recipes/durations.ts";
 import type { FollowOptions } from "../core/recipes/follow.ts";
+import type { StaleOptions } from "../core/recipes/watch-supervisor.ts";
 import { closeBarrier, waitAtBarrier } from "./locks/barrier.ts";
 import { type BarrierWait, type CloseOptions, barrierState, openBarrier } from "../core/recipes/locks/barrier.ts";
 import { runAsLeader } from "./locks/election-operations.ts";
@@ -283,7 +284,7 @@ export class FullClient extends Client {
   pool(name: string) {
     warnIgnored("q.pool", arguments[1] as object);
     return {
-      open: (options?: PickOptions) => Pool.open(this, name, options),
+      open: (options?: PickOptions & StaleOptions) => Pool.open(this, name, options),
       pick: (options?: PickNodeOptions) => pickNode(this, name, options),
       join: (id: string, status: NodeStatus, options?: RegistrationOptions) => PoolMember.join(this, name, id, status, options),
     };

@@ -1,5 +1,6 @@
 /** A configuration namespace with typed values: publish one or several at once, read them as of a revision, and subscribe to changes. */
 import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
+import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import {
   type ConfigChange,
   type ConfigSnapshot,
@@ -194,7 +195,7 @@ export class Config<T, In = T> {
   }
 
   /** Creates a local copy that is kept up to date. */
-  near(signal?: AbortSignal | CallOptions): NearConfig {
+  near(signal?: AbortSignal | (CallOptions & StaleOptions)): NearConfig {
     const valid = new ValidEntries(this.#decode);
     return new NearConfig(this.#context, this.#namespace, nearOptions(signal), async (step) =>
       (await valid.update(step)) ? undefined : valid.entries,
@@ -230,7 +231,7 @@ export class Config<T, In = T> {
 }
 
 /** @internal Converts the argument of `near`. */
-export function nearOptions(signal: AbortSignal | CallOptions | undefined): CallOptions {
+export function nearOptions(signal: AbortSignal | (CallOptions & StaleOptions) | undefined): CallOptions & StaleOptions {
   return !signal || "aborted" in signal ? { signal } : signal;
 }
 

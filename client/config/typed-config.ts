@@ -1,5 +1,6 @@
 /** A configuration whose keys are typed by one schema. See valid-state.ts for what readers get while the published state is invalid. */
 import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
+import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import { differences, readConfig, subscribeConfig } from "../../core/recipes/config/config.ts";
 import type { Rollout } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
@@ -100,7 +101,7 @@ export class TypedConfig<T, In = T> {
   }
 
   /** Creates a local copy that is kept up to date. */
-  near(signal?: AbortSignal | CallOptions): TypedNearConfig<T> {
+  near(signal?: AbortSignal | (CallOptions & StaleOptions)): TypedNearConfig<T> {
     return new TypedNearConfig(this.#source, nearOptions(signal));
   }
 

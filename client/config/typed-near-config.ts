@@ -2,6 +2,7 @@
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import type { CallOptions } from "../../core/recipes/client-port.ts";
 import { NearConfig } from "../../core/recipes/config/config.ts";
+import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import type { TypedSource } from "./config-history.ts";
 import { type StateChoice, chooseState } from "./valid-state.ts";
 
@@ -28,14 +29,15 @@ export class TypedNearConfig<T> {
   #view: TypedConfigView<T> | undefined;
 
   /** @internal */
-  constructor(source: TypedSource<T>, options: CallOptions) {
+  constructor(source: TypedSource<T>, options: CallOptions & StaleOptions) {
     let previous: StateChoice<T> | undefined;
     this.#namespace = source.namespace;
     this.#copy = new NearConfig(source.context, source.namespace, options, async (step, signal) => {
       const choice = await chooseState(source, step, { previous, isNext: step.changes !== "reset", signal, until: Infinity });
-      if (signal.aborted) return;
+      if (signal.aborted) return undefined;
       previous = choice;
       this.#view = viewOfChoice(choice);
+      return choice.error === undefined ? undefined : step.entries; // makes the copy stale
     });
   }
 
@@ -46,7 +48,7 @@ export class TypedNearConfig<T> {
 
   /** Whether the values may differ from the published ones, because the watch is interrupted or those are invalid. */
   get stale(): boolean {
-    return this.#copy.stale || this.#view?.error !== undefined;
+    return this.#copy.stale;
   }
 
   /** All values; undefined until the copy is ready. */

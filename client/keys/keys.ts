@@ -85,6 +85,8 @@ export interface ListOptions extends GetOptions {
 export interface WatchOptions extends CallOptions, Pick<WatchRequest, "onFollowing"> {
   /** Start after this revision. Default: start with the current state. */
   after?: number;
+  /** @internal See `WatchRequest`. */
+  onInterrupted?: (() => void) | undefined;
 }
 
 /** A change of one key. */
@@ -259,7 +261,7 @@ export class Keys<T, In = T> {
   }
 
   /** @internal Like `watch`, but includes the values that cannot be decoded. */
-  async *watchDecoded({ after, signal, onFollowing }: WatchOptions): AsyncGenerator<WatchStep<Decoded<T>>, void, void> {
+  async *watchDecoded({ after, signal, onFollowing, onInterrupted }: WatchOptions): AsyncGenerator<WatchStep<Decoded<T>>, void, void> {
     const { store } = this.#context;
     let from = after;
     while (!signal?.aborted) {
@@ -269,7 +271,7 @@ export class Keys<T, In = T> {
           yield { kind: "reset", entries, revision };
           from = revision;
         }
-        const request = { ...keysUnder(this.#start), startRevision: from + 1, resumes: true, signal, onFollowing };
+        const request = { ...keysUnder(this.#start), startRevision: from + 1, resumes: true, signal, onFollowing, onInterrupted };
         for await (const { events, revision } of store.watch(request)) {
           yield { kind: "changes", changes: await Promise.all(events.map((event) => this.#change(event))), revision };
           from = revision;

@@ -9,7 +9,7 @@
  * begins a new watch.
  */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Attempt, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
+import { type Attempt, type StaleOptions, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
 import { type BadValue, type Decoded, logBadValue } from "./decode.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
@@ -32,7 +32,7 @@ export interface CacheStorage {
 }
 
 /** Options of a `NearCache`. */
-export interface NearCacheOptions {
+export interface NearCacheOptions extends StaleOptions {
   /** Where to save the cache. Default: it is not saved. */
   storage?: CacheStorage | undefined;
   /** Name under which the cache is saved. Default: the prefix. */
@@ -67,12 +67,13 @@ export class NearCache<T> implements AsyncDisposable {
 
   /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
   constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
-    warnUnknown(host, "nearCache", options, ["storage", "name", "onChange", "onError"]);
+    warnUnknown(host, "nearCache", options, ["storage", "name", "onChange", "onStale", "onError"]);
     this.#keys = keys;
     this.#host = host;
     this.#options = options;
     const what = options.onError ? undefined : `the cache of ${JSON.stringify(keys.prefix)}`;
     this.#watch = new WatchSupervisor(host, what, (attempt) => this.#follow(attempt));
+    this.#watch.reportTo(options.onStale);
   }
 
   /**
@@ -117,12 +118,12 @@ export class NearCache<T> implements AsyncDisposable {
    * does not match its type. The cache recovers by itself.
    */
   get stale(): boolean {
-    return !this.#watch.isCurrent || this.#invalid.size > 0;
+    return this.#watch.isStale;
   }
 
   /** Ends the watch and saves the current state. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#watch.end();
+    this.#watch.close();
     this.#ended ??= { error: new DOMException("the cache has ended", "AbortError") };
     this.#watch.changed();
     if (this.#hasFollowed) await this.#save();
@@ -141,7 +142,7 @@ export class NearCache<T> implements AsyncDisposable {
         const badValues = this.#apply(step);
         this.#hasFollowed = true;
         this.#hasState = true;
-        this.#watch.arrived();
+        this.#watch.arrived(this.#invalid.size > 0);
         this.#saveLater(attempt.signal);
         // Not awaited, because a slow listener must not make the cache fall behind.
         new Promise((resolve) => resolve(onChange?.(this as NearCache<unknown>))).catch((error: unknown) =>

@@ -12,7 +12,7 @@ import {
   watchGroup,
 } from "../../core/recipes/registry/groups.ts";
 import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
-import { WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
+import { type StaleOptions, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
 import { registryIn } from "../../core/recipes/registry/registry.ts";
 import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
@@ -22,7 +22,7 @@ import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 
 /** Options for joining a group. */
-export interface JoinOptions extends RegistrationOptions {
+export interface JoinOptions extends RegistrationOptions, StaleOptions {
   /** ID of the member. Default: a random one. */
   id?: string | undefined;
 }
@@ -35,7 +35,7 @@ export class Membership {
   readonly #following: WatchSupervisor;
   #view: View;
 
-  private constructor(context: RecipeContext, name: string, registration: Registration, read: KeysAsOf) {
+  private constructor(context: RecipeContext, name: string, registration: Registration, read: KeysAsOf, { onStale }: StaleOptions) {
     this.#context = context;
     this.#name = name;
     this.#registration = registration;
@@ -47,18 +47,19 @@ export class Membership {
       return this.#follow(views, attempt.signal);
     });
     this.#following.arrived();
+    this.#following.reportTo(onStale);
     whenAborted(registration.lost, () => this.#following.end());
   }
 
   /** Joins a group. @throws QuorateError `conflict` if the ID belongs to another client; `badField` */
   static async join(context: RecipeContext, name: string, data: unknown, options: JoinOptions = {}): Promise<Membership> {
-    warnUnknown(context.host, "group.join", options, ["id", ...REGISTRATION_OPTIONS]);
-    const { id = randomLease(context), ...rest } = options;
+    warnUnknown(context.host, "group.join", options, ["id", "onStale", ...REGISTRATION_OPTIONS]);
+    const { id = randomLease(context), onStale, ...rest } = options;
     const value = { data, since: context.host.clockMs() };
     const target = { kind: "groups", name, id, prefix: groupPrefix(name) } as const;
     const registration = await Registration.open(context, target, value, rest);
     try {
-      return new Membership(context, name, registration, await readUnder(context, target.prefix, { signal: options.signal }));
+      return new Membership(context, name, registration, await readUnder(context, target.prefix, { signal: options.signal }), { onStale });
     } catch (error) {
       await registration.undo();
       throw error;
@@ -88,7 +89,7 @@ export class Membership {
 
   /** Whether the view may be outdated because the watch is interrupted. It reconnects automatically until the membership ends. */
   get stale(): boolean {
-    return !this.#following.isCurrent;
+    return this.#following.isStale;
   }
 
   /** The members in the latest view known to this client. */
@@ -116,12 +117,12 @@ export class Membership {
 
   /** Leaves the group. */
   async leave(): Promise<void> {
-    this.#following.end();
+    this.#following.close();
     await this.#registration.leave();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#following.end();
+    this.#following.close();
     await this.#registration[Symbol.asyncDispose]();
   }
 

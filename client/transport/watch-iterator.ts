@@ -231,7 +231,9 @@ class ReconnectingWatch {
   }
 
   #report(isFollowing: boolean, signal: AbortSignal): void {
-    if (isFollowing === this.#isFollowing || signal.aborted) return;
+    if (signal.aborted) return;
+    if (!isFollowing) this.#request.onInterrupted?.();
+    if (isFollowing === this.#isFollowing) return;
     this.#isFollowing = isFollowing;
     callListener(this.#host, "onFollowing", () => this.#request.onFollowing?.(isFollowing));
   }

@@ -57,6 +57,8 @@ export interface WatchRequest extends KeyRange, CallOptions {
   prevKv?: boolean;
   /** Called with false when the watch is interrupted, so that changes arrive late, and with true when it has reconnected. */
   onFollowing?: ((isFollowing: boolean) => void) | undefined;
+  /** @internal Called at the end of each connection that fails, also of one that was too short for `onFollowing` to report it. */
+  onInterrupted?: (() => void) | undefined;
 }
 
 /** Changes of whole revisions, in order. */

@@ -13,6 +13,8 @@ export interface FollowOptions extends CallOptions, Pick<WatchRequest, "onFollow
    * far.
    */
   after?: number | undefined;
+  /** @internal See `WatchRequest`. */
+  onInterrupted?: (() => void) | undefined;
 }
 
 /** All keys, or the changes of one revision. */
@@ -55,7 +57,7 @@ export async function readUnder(
 export async function* follow(
   context: RecipeContext,
   keys: Bytes | KeyRange,
-  { after, signal, onFollowing }: FollowOptions = {},
+  { after, signal, onFollowing, onInterrupted }: FollowOptions = {},
   first?: KeysAsOf,
 ): AsyncGenerator<Followed, void, void> {
   let from = after;
@@ -74,7 +76,8 @@ export async function* follow(
       yield { ...seen, isKnown: from !== undefined, events: [] };
       from = undefined;
       try {
-        const request = { ...rangeOf(keys), startRevision: seen.revision + 1, resumes: true, prevKv: true, signal, onFollowing };
+        const listeners = { onFollowing, onInterrupted };
+        const request = { ...rangeOf(keys), startRevision: seen.revision + 1, resumes: true, prevKv: true, signal, ...listeners };
         for await (const { events } of context.store.watch(request)) yield* byRevision(events);
       } catch (error) {
         if (!isCompacted(error)) throw error;

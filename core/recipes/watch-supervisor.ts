@@ -5,6 +5,7 @@
  * freeze a process for hours while its connections are closed. An overdue heartbeat timer detects this.
  */
 import { REFUSED_MS, keepTrying } from "./background-work.ts";
+import { callListener } from "./callbacks.ts";
 import type { Host } from "./client-port.ts";
 import { errUnanswered } from "./retry.ts";
 import { seemsWrongAddress } from "./unlimited-wait.ts";
@@ -23,6 +24,13 @@ const CURRENT_MS = 1_000;
 export interface Attempt {
   readonly signal: AbortSignal;
   readonly onFollowing: (isFollowing: boolean) => void;
+  readonly onInterrupted: () => void;
+}
+
+/** The option that all local copies have. */
+export interface StaleOptions {
+  /** Called with the new value each time that `stale` changes, until the copy is closed. */
+  onStale?: ((isStale: boolean) => void) | undefined;
 }
 
 /** Runs a watch, and restarts it after failures and freezes. */
@@ -39,6 +47,11 @@ export class WatchSupervisor {
   /** Whether the timer has restarted the work, and has not been on time with a current state since. */
   #isRecovering = false;
   #isCurrent = false;
+  /** Whether the last state had a value that its copy cannot use. */
+  #isInvalid = false;
+  #onStale: StaleOptions["onStale"];
+  /** What `onStale` knows; undefined until there is a state or a failure. */
+  #reportedStale: boolean | undefined;
   #hasState = false;
   #wasRestarted = false;
   /** Whether a failure before the first state has been logged. A program may never await `ready`. */
@@ -59,10 +72,16 @@ export class WatchSupervisor {
     else host.background(this.#beginAfter(stopping));
   }
 
-  /** Whether the state is up to date. Restarts the work if the host has stopped it. */
-  get isCurrent(): boolean {
+  /** Whether the state may be outdated. Restarts the work if the host has stopped it. */
+  get isStale(): boolean {
     this.revive();
-    return this.#isCurrent;
+    return !this.#isCurrent || this.#isInvalid;
+  }
+
+  /** Sets the listener for later changes of `isStale`. */
+  reportTo(onStale: StaleOptions["onStale"]): void {
+    this.#onStale = onStale;
+    if (this.#hasState) this.#reportedStale = this.isStale;
   }
 
   /** Why the last attempt has failed, until a later one succeeds. */
@@ -76,16 +95,18 @@ export class WatchSupervisor {
     if (this.#sinceHeartbeatMs > this.#timeoutMs) this.#restart();
   }
 
-  /** Records that the current state has arrived. */
-  arrived(): void {
+  /** Records that the current state has arrived. @param isInvalid whether it has a value that the copy cannot use */
+  arrived(isInvalid = false): void {
     this.#isCurrent = this.#hasState = true;
+    this.#isInvalid = isInvalid;
     this.#wasRestarted = false;
     this.#failure = undefined;
     this.changed();
   }
 
-  /** Wakes the callers of `untilChange`. */
+  /** Wakes the callers of `untilChange`, and tells `onStale`. */
   changed(): void {
+    this.#reportStale();
     for (const wake of this.#waiting.splice(0)) wake();
   }
 
@@ -123,14 +144,37 @@ export class WatchSupervisor {
     }
   }
 
+  /** Ends the work because the program has closed its copy. */
+  close(): void {
+    this.#onStale = undefined;
+    this.end();
+  }
+
   end(): void {
     this.#timeoutMs = Infinity;
-    this.#isCurrent = this.#wasRestarted = false;
+    this.#wasRestarted = false;
+    this.#setCurrent(false);
     try {
       this.#over.abort();
     } catch {
       // In a Worker, one request cannot abort the work of another.
     }
+  }
+
+  #setCurrent(isCurrent: boolean): void {
+    this.#isCurrent = isCurrent;
+    this.#reportStale();
+  }
+
+  /** Reports after the current step, so that the listener may use or close the copy. */
+  #reportStale(): void {
+    if (this.#onStale === undefined) return;
+    void Promise.resolve().then(() => {
+      const isStale = !this.#isCurrent || this.#isInvalid;
+      if (isStale === this.#reportedStale) return;
+      this.#reportedStale = isStale;
+      callListener(this.#host, "onStale", () => this.#onStale?.(isStale));
+    });
   }
 
   get #sinceHeartbeatMs(): number {
@@ -171,13 +215,15 @@ export class WatchSupervisor {
   async #run(signal: AbortSignal): Promise<void> {
     let onRecovered: (() => void) | undefined;
     const onFollowing = (isFollowing: boolean): void => {
-      if (!signal.aborted) this.#isCurrent = isFollowing && this.#hasState && !this.#wasRestarted && this.#failure === undefined;
+      if (!signal.aborted) this.#setCurrent(isFollowing && this.#hasState && !this.#wasRestarted && this.#failure === undefined);
       if (isFollowing) onRecovered?.();
     };
+    // A change makes the state current before `onFollowing` reports its connection, which may end before that.
+    const onInterrupted = (): void => onFollowing(false);
     const attempt = async (onSuccess: () => void): Promise<void> => {
       onRecovered = onSuccess;
       try {
-        await this.#work({ signal, onFollowing });
+        await this.#work({ signal, onFollowing, onInterrupted });
       } catch (error) {
         if (signal.aborted) return;
         this.#isCurrent = false;

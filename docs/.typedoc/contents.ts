@@ -50,7 +50,7 @@ const recipe = (names: string): RegExp => new RegExp(`^(client|core/recipes)(/\\
 /** Other pages link to these properties instead of repeating them. */
 export const SHARED: Section = {
   title: "Shared options and types",
-  modules: /^(core\/recipes\/(client-port|durations|retry|follow)|core\/bytes\/bytes|client\/wire\/wire)$/,
+  modules: /^(core\/recipes\/(client-port|durations|retry|follow|watch-supervisor)|core\/bytes\/bytes|client\/wire\/wire)$/,
   first: ["Duration", "CallOptions", "ReadOptions", "OnceOptions", "WaitOptions", "FollowOptions"],
 };
 

@@ -15,7 +15,7 @@ import type { AsOf, CallOptions, Host, OnceOptions, ReadOptions, RecipeContext }
 import { declareSetting } from "../declare.ts";
 import { deduplicate } from "../dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
-import { type Attempt, WatchSupervisor } from "../watch-supervisor.ts";
+import { type Attempt, type StaleOptions, WatchSupervisor } from "../watch-supervisor.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commitOnce, retryKeyOf } from "../put-at.ts";
 import { type RecipeRetryOptions, commit, isCompacted, readKeys } from "../retry.ts";
@@ -326,7 +326,7 @@ export async function* subscribeConfig(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigStep, void, void> {
-  warnUnknown(context.host, "subscribeConfig", options, FOLLOW_OPTIONS);
+  warnUnknown(context.host, "subscribeConfig", options, [...FOLLOW_OPTIONS, "onInterrupted"]);
   const prefix = configPrefix(namespace);
   let entries: ReadonlyMap<string, ConfigEntry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
@@ -432,11 +432,11 @@ export class NearConfig {
   #isClosed = false;
 
   /** Creates a local copy of a namespace and starts to watch it. */
-  constructor(context: RecipeContext, namespace: string, options?: FollowOptions);
+  constructor(context: RecipeContext, namespace: string, options?: FollowOptions & StaleOptions);
   /** @internal */
-  constructor(context: RecipeContext, namespace: string, options: FollowOptions, prepare: PrepareState);
-  constructor(context: RecipeContext, namespace: string, options: FollowOptions = {}, prepare?: PrepareState) {
-    warnUnknown(context.host, "NearConfig", options, FOLLOW_OPTIONS);
+  constructor(context: RecipeContext, namespace: string, options: FollowOptions & StaleOptions, prepare: PrepareState);
+  constructor(context: RecipeContext, namespace: string, options: FollowOptions & StaleOptions = {}, prepare?: PrepareState) {
+    warnUnknown(context.host, "NearConfig", options, [...FOLLOW_OPTIONS, "onStale"]);
     const { signal, after, onFollowing: listener } = options;
     this.#host = context.host;
     this.#namespace = namespace;
@@ -445,9 +445,10 @@ export class NearConfig {
         attempt.onFollowing(isFollowing);
         logRejection(context.host, "onFollowing", listener?.(isFollowing));
       };
-      const request = { signal: attempt.signal, onFollowing, after: this.#current === undefined ? after : undefined };
+      const request = { ...attempt, onFollowing, after: this.#current === undefined ? after : undefined };
       return this.#follow(subscribeConfig(context, namespace, request), attempt, prepare);
     });
+    this.#following.reportTo(options.onStale);
     whenAborted(signal, () => this.close());
   }
 
@@ -465,7 +466,7 @@ export class NearConfig {
 
   /** Whether the state may be outdated because the watch is interrupted, or the codec refuses a value. The copy recovers by itself. */
   get stale(): boolean {
-    return !this.#following.isCurrent || this.#validEntries !== undefined;
+    return this.#following.isStale;
   }
 
   /** undefined until the first state has arrived. */
@@ -505,7 +506,7 @@ export class NearConfig {
 
   /** Stops watching the namespace. */
   close(): void {
-    this.#following.end();
+    this.#following.close();
     this.#isClosed = true;
     this.#following.changed();
   }
@@ -519,7 +520,7 @@ export class NearConfig {
       // States are read linearizably, so a member that lags cannot cause this.
       if (this.#current !== undefined && step.revision < this.#current.revision) this.#lostRevision = this.#current.revision;
       this.#current = step;
-      this.#following.arrived();
+      this.#following.arrived(this.#validEntries !== undefined);
     }
   }
 }

@@ -7,7 +7,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
 import type { Host, ReadOptions, RecipeContext } from "../client-port.ts";
-import { WatchSupervisor } from "../watch-supervisor.ts";
+import { type StaleOptions, WatchSupervisor } from "../watch-supervisor.ts";
 import { type FollowOptions, type KeysAsOf, readUnder } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { type PickOptions, Picker, strategyOf } from "./picker.ts";
@@ -124,7 +124,7 @@ export class Pool {
   readonly #list: WatchedList<PoolNode>;
   #nodes: readonly PoolNode[] = [];
 
-  private constructor(context: RecipeContext, pool: string, { strategy, zone }: PickOptions, read: KeysAsOf) {
+  private constructor(context: RecipeContext, pool: string, { strategy, zone, onStale }: PickOptions & StaleOptions, read: KeysAsOf) {
     const prefix = poolPrefix(pool);
     let first: KeysAsOf | undefined = read;
     this.#picker = new Picker(context.host, { strategy, zone });
@@ -137,11 +137,12 @@ export class Pool {
       return this.#follow(registries, attempt.signal);
     });
     this.#following.arrived();
+    this.#following.reportTo(onStale);
   }
 
   /** Reads a pool and follows its changes. */
-  static async open(context: RecipeContext, pool: string, options: PickOptions & ReadOptions = {}): Promise<Pool> {
-    warnUnknown(context.host, "pool.open", options, ["strategy", "zone", ...READ_OPTIONS]);
+  static async open(context: RecipeContext, pool: string, options: PickOptions & ReadOptions & StaleOptions = {}): Promise<Pool> {
+    warnUnknown(context.host, "pool.open", options, ["strategy", "zone", "onStale", ...READ_OPTIONS]);
     return new Pool(context, pool, options, await readUnder(context, poolPrefix(pool), options));
   }
 
@@ -158,7 +159,7 @@ export class Pool {
 
   /** Whether the nodes may be outdated because the watch is interrupted. It reconnects automatically until the pool is closed. */
   get stale(): boolean {
-    return !this.#following.isCurrent;
+    return this.#following.isStale;
   }
 
   /** The nodes known to this client. */
@@ -182,7 +183,7 @@ export class Pool {
 
   /** Stops watching the pool. */
   close(): void {
-    this.#following.end();
+    this.#following.close();
   }
 
   async #follow(registries: AsyncIterable<RegistryState>, signal: AbortSignal): Promise<void> {
