@@ -96,7 +96,7 @@ const COMMON: Readonly<Record<string, readonly string[]>> = {
 /** One description for parameters that the OpenAPI document words differently from operation to operation. */
 const DESCRIPTIONS: Readonly<Record<string, string>> = {
   serializable:
-    "The member responds from its own data, which needs no quorum but can be slightly stale. A transaction with this flag may only read.",
+    "The member responds from its own data, which needs no quorum but can be slightly stale. If it has not reached the revision in `after` or `Last-Event-ID`, it catches up first, which needs a leader. A transaction with this flag may only read.",
   "idempotency-key":
     "Makes the request safe to repeat: it has no second effect. Depending on the operation, the key is remembered for an hour or a day, and a different request with it may be refused (422). See [Repeated requests](guarantees.md#repeated-requests).",
 };

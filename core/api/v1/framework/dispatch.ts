@@ -37,7 +37,7 @@ import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
 import { Deduplicator } from "../idempotency/deduplicator.ts";
 import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
-import { wantsEvents } from "./waiting.ts";
+import { lastEventId, wantsEvents } from "./waiting.ts";
 import { CALLS, FAILOVER, REPEATS, REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleSteps } from "../../scheduled-steps.ts";
@@ -158,9 +158,11 @@ export class Dispatcher {
     if (isLong) request.keepOrder?.();
     const { caller, author, permissionsKey, member: resolved } = forwarded ?? (await resolveCaller(this.#services, request));
     const allowed = isLeaderless(this.#services.member) ? withoutWaiting(resolved) : resolved;
-    const member = entry.readsLocally ? withReadConsistency(allowed, request) : allowed;
     const params = check(operation.params, paramsOf(entry, request.path), "path");
     const query = checkedQuery(entry, request);
+    // Only the read barrier can tell whether a member that is behind its reader lags, or has lost its data.
+    const readsLocally = entry.readsLocally && positionOf(request, query) <= this.#services.member.store.revision;
+    const member = readsLocally ? withReadConsistency(allowed, request) : allowed;
     const headers = check(operation.headers, headersOf(operation, request), "header");
     const head = { params, query, headers, request, member, caller, author, permissionsKey };
     if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
@@ -289,6 +291,11 @@ const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 /** What a stream acquires belongs to its connection, so each delivery needs its own, whatever its idempotency key. */
 function isStream({ hasEvents }: Entry, { query, request }: Head): boolean {
   return (query as { readonly hold?: string }).hold !== undefined || (hasEvents && wantsEvents(request));
+}
+
+/** The revision after which a reader continues; 0 if it names none. */
+function positionOf(request: ApiRequest, { after }: { readonly after?: unknown }): number {
+  return lastEventId(request) ?? (typeof after === "number" ? after : 0);
 }
 
 /** Returns the checked query of a request. @throws QuorateError badField */
