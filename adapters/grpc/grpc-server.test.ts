@@ -667,6 +667,8 @@ describe("a connection", () => {
     slow!.write("{");
     await new Promise((resolve) => slow!.once("close", resolve));
     expect([slow!.rstCode, endless!.closed]).toEqual([8, false]);
+    // The HTTP/2 client of Node 22.18 and 24.3 allocates memory without end if it has to send while it handles the reset of a stream.
+    await nextIteration();
     endless!.close();
   });
 

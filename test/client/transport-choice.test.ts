@@ -20,10 +20,13 @@ interface Dispatcher {
 }
 
 const OLD_DISPATCHER = Symbol.for("undici.globalDispatcher.1");
+const NEW_DISPATCHER = Symbol.for("undici.globalDispatcher.2");
 const globals = globalThis as unknown as Record<symbol, Dispatcher>;
 const original = fetch;
 void Response; // loads undici
-const Agent = globals[OLD_DISPATCHER]!.constructor as new (options?: object) => Dispatcher;
+/** Where `fetch` finds its dispatcher. Since undici 8, the old place has only a wrapper of it. */
+const DISPATCHER = globals[OLD_DISPATCHER]!.constructor.name === "Agent" ? OLD_DISPATCHER : NEW_DISPATCHER;
+const Agent = globals[DISPATCHER]!.constructor as new (options?: object) => Dispatcher;
 
 /** Only `fetch` sends this header. */
 const nameTransport: RequestListener = ({ headers }, response) => response.end("sec-fetch-mode" in headers ? "fetch" : "node:http");
@@ -31,7 +34,7 @@ const nameTransport: RequestListener = ({ headers }, response) => response.end("
 const transportOf = (options: OpenOptions): Promise<string> =>
   openStore(options).store.call({ method: "GET", path: "/", repeatable: true, decode: String });
 
-function setDispatcher(dispatcher: Dispatcher, key = OLD_DISPATCHER): void {
+function setDispatcher(dispatcher: Dispatcher, key = DISPATCHER): void {
   const before = globals[key]!;
   globals[key] = dispatcher;
   onTestFinished(() => void (globals[key] = before));
@@ -55,8 +58,8 @@ test.each<[string, () => unknown]>([
   ["a dispatcher with an interceptor", () => setDispatcher(new Agent().compose((next) => next))],
   ["a dispatcher with a factory", () => setDispatcher(new Agent({ factory: () => new Agent() }))],
   ["a subclass of the dispatcher", () => setDispatcher(new (class extends Agent {})())],
-  ["a dispatcher of undici 8", () => setDispatcher(new Agent({ pipelining: 0 }), Symbol.for("undici.globalDispatcher.2"))],
-  ["a spy on the dispatcher", () => vi.spyOn(globals[OLD_DISPATCHER]!, "dispatch")],
+  ["a dispatcher of undici 8", () => setDispatcher(new Agent({ pipelining: 0 }), NEW_DISPATCHER)],
+  ["a spy on the dispatcher", () => vi.spyOn(globals[DISPATCHER]!, "dispatch")],
   [
     "a tracer",
     () => {

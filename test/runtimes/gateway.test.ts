@@ -4,7 +4,7 @@ import { type IncomingMessage, type ServerResponse, createServer, get } from "no
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
-import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync } from "node:zlib";
+import { brotliCompressSync, deflateSync, gzipSync, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { haproxyVersion } from "../../bench/gateway/haproxy.ts";
 import { connect } from "../../client/all.ts";
@@ -18,13 +18,19 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { testFailedWrites } from "./gateway/failed-writes.ts";
 import { testForwarding } from "./gateway/forwarding.ts";
-import { KNOWN_DIFFERENCES } from "./gateway/known-differences.ts";
+import { FETCH_DECODES_ZSTD, KNOWN_DIFFERENCES } from "./gateway/known-differences.ts";
 import { type Comparison, startComparison } from "./gateway/transparency.ts";
 
 const BODY = "x".repeat(5_000);
 const COMPRESSED = { gzip: gzipSync(BODY), br: brotliCompressSync(BODY), deflate: deflateSync(BODY), zstd: zstdCompressSync(BODY) };
 const AS_GATEWAY = { "x-service": "orders" };
 const COOKIES = ["a=1; Expires=Fri, 01 Jan 2100 00:00:00 GMT", "b=2; HttpOnly"];
+
+/** Reads a response as a browser does. */
+async function textOf(response: Response): Promise<string> {
+  const isCompressed = !FETCH_DECODES_ZSTD && response.headers.get("content-encoding") === "zstd";
+  return isCompressed ? zstdDecompressSync(await response.bytes()).toString() : response.text();
+}
 
 let events: ServerResponse;
 const instance = createServer((request, response) => {
@@ -102,7 +108,7 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
         ["always", { ...direct, range: "bytes=0-" }],
       ] as const) {
         const response = await fetch(`${gateway.url}/${route}/${encoding}`, { headers });
-        expect((await response.text().catch(String)) === BODY, `${route} ${JSON.stringify(headers)}`).toBe(true);
+        expect((await textOf(response).catch(String)) === BODY, `${route} ${JSON.stringify(headers)}`).toBe(true);
         expect(response.headers.getSetCookie()).toEqual(COOKIES);
       }
     });

@@ -12,6 +12,9 @@ export interface KnownDifferences {
   readonly cases: ByCase;
 }
 
+/** Not on Node 22 and 24.3. */
+export const FETCH_DECODES_ZSTD = process.versions["undici"]!.localeCompare("7.11", "en", { numeric: true }) >= 0;
+
 const EVERYWHERE: ByCase = {
   "GET with a body": "~:body -content-length",
   "small chunked upload": "+content-length",
@@ -35,7 +38,7 @@ export const KNOWN_DIFFERENCES = {
       "If-Modified-Since": "+cache-control +pragma",
       gzip: DECOMPRESSED,
       br: DECOMPRESSED,
-      zstd: DECOMPRESSED,
+      zstd: FETCH_DECODES_ZSTD ? DECOMPRESSED : OWN_ENCODINGS,
       "text that could be compressed": OWN_ENCODINGS,
       "UTF-8 in headers": "<~x-name",
     },
