@@ -51,6 +51,7 @@ function createProposals({ leading = true, isKnown = true, cost = 0 } = {}) {
     keyspaceOf: () => keyspace,
     stats: { proposalsFailed: 0 },
     appliedIndex: () => state.appliedIndex,
+    isHandingOver: () => false,
     admitAuth: checks.auth,
     pause: () => Promise.resolve(),
     throwIfStopped: checks.stopped,
