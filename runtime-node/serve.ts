@@ -9,11 +9,12 @@ import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
 import { emptyStartLines } from "./cluster/empty-start.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { type MemberSettings, unknownVariableWarnings } from "./config/config.ts";
-import { EXEMPTIONS_FILE, recordExemptions } from "./config/exemptions.ts";
+import { recordExemptions } from "./config/exemptions.ts";
+import { hasIdentity } from "./config/member-directory.ts";
 import { settingsLog } from "./config/settings-log.ts";
 import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
-import { inheritOwner } from "./member-files.ts";
+import { EXEMPTIONS_FILE } from "./snapshot/directory-swap.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
 import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
 import { packageCommit, packageVersion } from "./package-version.ts";
@@ -82,6 +83,8 @@ async function runMember(resolved: MemberSettings, reread: () => MemberSettings,
     server = await startServer(settings, { logger, rootPassword });
   } catch (error) {
     process.off("SIGTERM", abandonStart).off("SIGINT", abandonStart);
+    // The next start finds data, and cannot tell that the member has started empty.
+    if (hasIdentity(settings["data-dir"])) for (const { level, message } of emptyStart) logger[level](message);
     if (error instanceof ConfigError) throw error;
     if (hasFallback) throw new ConfigError(explain(error, settings));
     logger.fatal({ failure: plain(error) }, explain(error, settings));
@@ -134,7 +137,6 @@ function endExemptions(directory: string, { ignored }: MemberSettings, logger: L
   const path = join(directory, EXEMPTIONS_FILE);
   try {
     recordExemptions(directory, [...ignored.keys()]);
-    inheritOwner(path);
   } catch (error) {
     logger.warn(
       `cannot write ${path}, so the next start may ignore settings of etcd instead of refusing them: ${(error as Error).message}`,

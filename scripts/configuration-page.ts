@@ -42,7 +42,7 @@ Each setting of etcd 3.4 to 3.7 that is not listed above is either refused or lo
 
 const EXEMPT = `### Members with older data
 
-Releases up to 0.8 ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member with their data still starts, and logs an error for everything that it ignores:
+Releases up to 0.8 ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member that has served clients under one of them still starts, and logs an error for everything that it ignores. Data from a failed first start or from a restore does not count.
 
 - It ignores the refused variables, and lines of that file with a refused or unknown name. Remove them.
 - It keeps its name, its data directory, its compaction, \`listen-client-http-urls\`, its [cluster](#cluster) and [peer TLS](#peer-tls) settings, and the values of its \`ETCD_\` variables. The rest of the file applies, including addresses and certificates for clients.

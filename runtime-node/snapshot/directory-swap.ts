@@ -15,8 +15,19 @@ import { ConfigError } from "../config/config-error.ts";
 
 /** An empty file. A member that has it was restored for a drill, and writes no scheduled backups. */
 export const DRILL_FILE = "restored-for-drill";
+/** Has the name of a setting in each line, and is usually empty; see config/exemptions.ts. */
+export const EXEMPTIONS_FILE = "ignored-settings";
 /** The files of a member in the order in which they are moved; see file-log-storage.ts. */
-export const MEMBER_FILES: readonly string[] = ["log", "snapshots", "origin", "origin.tmp", DRILL_FILE, "identity.tmp", IDENTITY_NAME];
+export const MEMBER_FILES: readonly string[] = [
+  EXEMPTIONS_FILE,
+  "log",
+  "snapshots",
+  "origin",
+  "origin.tmp",
+  DRILL_FILE,
+  "identity.tmp",
+  IDENTITY_NAME,
+];
 /** These stay where they are, so that the lock holds throughout. */
 export const LOCK_FILES: readonly string[] = ["lock", "lock-journal"];
 /** The folder in which a restore works. */

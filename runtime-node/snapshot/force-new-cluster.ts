@@ -29,6 +29,7 @@ import { parseMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts";
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
+import { recordExemptions, recordIn } from "../config/exemptions.ts";
 import { clusterIdOf } from "../cluster/ids.ts";
 import { NEW_CLUSTER_FOLDER, moveMemberFiles, removeTree, renameDurably, whileLocked } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
@@ -135,7 +136,11 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
         snapshot: (position) => snapshotOf(state, position),
         fileSystem,
       });
-      await fileSystem.makeDirectory(join(part, KEPT + BigInt(clusterIdBefore).toString(16)));
+      const keptFolder = join(part, KEPT + BigInt(clusterIdBefore).toString(16));
+      await fileSystem.makeDirectory(keptFolder);
+      // A member that is started with the old files must not be exempt from more than this one.
+      const exemptions = recordIn(dataPath);
+      if (exemptions !== undefined) recordExemptions(keptFolder, exemptions);
       await renameDurably(fileSystem, part, ready);
     } catch (error) {
       await removeTree(part);
@@ -206,7 +211,7 @@ async function readMember(
 }
 
 /** The latest configuration in the log, committed or not (Raft dissertation §4.1). null: the log of a single member, which has none. */
-function newestConfig({ entries, snapshot }: Recovered): Config | null {
+export function newestConfig({ entries, snapshot }: Recovered): Config | null {
   const entry = entries.findLast(({ kind }) => kind === "config");
   return entry === undefined ? (snapshot?.config ?? null) : decodeConfig(entry.data);
 }

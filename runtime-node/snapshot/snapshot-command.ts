@@ -191,8 +191,7 @@ async function restore(command: Command, file: string): Promise<void> {
   const { readConfigFile } = await import("../config/config-file.ts");
   const { resolveSettings, unknownVariableWarnings } = await import("../config/config.ts");
   const { inputsOf } = await import("../config/member-settings.ts");
-  const { EXEMPTIONS_FILE, recordExemptions } = await import("../config/exemptions.ts");
-  const { MemberFileSystem, inheritOwner } = await import("../member-files.ts");
+  const { MemberFileSystem } = await import("../member-files.ts");
   const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
   const { drillWarnings, failureWarnings, targetWarnings } = await import("./restore-warnings.ts");
 
@@ -232,9 +231,6 @@ async function restore(command: Command, file: string): Promise<void> {
     // The settings contradict each other, which only restoreSnapshot() notices.
     throw isQuorateError(error) && error.reason === "notMember" ? new ConfigError(error.message) : error;
   });
-  // Otherwise the data would pass for that of release 0.8, whose member may start without its settings file.
-  recordExemptions(restored.directory, []);
-  inheritOwner(join(restored.directory, EXEMPTIONS_FILE));
   const advice = [...ownerAdvice(restored.directory), ...startAdvice(restored.directory, flags, resolved)];
   console.log([...report(restored, members, flags), ...advice].join("\n"));
   printWarnings(targetWarnings(restored.directory, inputs));

@@ -1,6 +1,8 @@
 /** Release 0.8 ignored `ETCD_CONFIG_FILE` and etcd's unsupported variables. Its members still start with them, on the same data. */
 import { spawnSync } from "node:child_process";
+import { once } from "node:events";
 import { existsSync, renameSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Authority, hasOpenssl } from "../helpers/authority.ts";
@@ -13,6 +15,8 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
 const IGNORING_RELEASE = "05ebb5c5";
+/** 0.9.0, which left data without a record of exemptions if its first start failed. */
+const FAILING_RELEASE = "ac7dc8f2";
 
 describe.skipIf(!hasRelease(IGNORING_RELEASE) || !hasOpenssl())("a member whose settings file was ignored", () => {
   test("keeps its data, requires certificates as soon as it can, and never stops requiring them", async () => {
@@ -42,6 +46,9 @@ describe.skipIf(!hasRelease(IGNORING_RELEASE) || !hasOpenssl())("a member whose 
 
     const earlier = await start(join(unpackRelease(IGNORING_RELEASE), "runtime-node", "quorate.js"));
     expect((await fetch(plainUrl, { method: "PUT", body: "kept" })).ok).toBe(true);
+    // The published address is the proof that it has served.
+    const members = async (): Promise<string> => (await fetch(`http://127.0.0.1:${port}/v2/members`)).text();
+    await expect.poll(members, { timeout: WAIT_TIMEOUT_MS }).toContain(`:${port}`);
     await earlier.kill("SIGTERM");
 
     renameSync(key, `${key}.away`);
@@ -66,4 +73,22 @@ describe.skipIf(!hasRelease(IGNORING_RELEASE) || !hasOpenssl())("a member whose 
     const refused = spawnSync(process.execPath, [QUORATE_SCRIPT, "serve"], options);
     expect(refused).toMatchObject({ status: 2, stderr: expect.stringContaining("key-file") });
   });
+});
+
+test.skipIf(!hasRelease(FAILING_RELEASE))("data that an earlier release has written but never served gives no exemption", async () => {
+  const folder = tempDir("never-served");
+  const other = createServer().listen(0, "127.0.0.1");
+  onTestFinished(() => void other.close());
+  await once(other, "listening");
+  // Without its file, the member would fail at this port with another message, instead of serving.
+  const flags = ["--data-dir", join(folder, "data"), `--listen-client-urls=http://127.0.0.1:${(other.address() as AddressInfo).port}`];
+  const start = (script: string, variables: Record<string, string> = {}): string => {
+    const options = { env: { ...process.env, ...variables }, encoding: "utf8", timeout: WAIT_TIMEOUT_MS } as const;
+    const { stdout, stderr } = spawnSync(process.execPath, [script, "serve", ...flags], options);
+    return stdout + stderr;
+  };
+  expect(start(join(unpackRelease(FAILING_RELEASE), "runtime-node", "quorate.js"))).toContain("is in use by another program");
+  const output = start(QUORATE_SCRIPT, { ETCD_CONFIG_FILE: join(folder, "missing.yml") });
+  expect(output).toContain("cannot read ETCD_CONFIG_FILE");
+  expect(output).not.toContain("under 0.8");
 });

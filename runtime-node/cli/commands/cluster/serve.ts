@@ -1,6 +1,6 @@
 /** `quorate serve`: parses the settings of a member from flags, and runs it. */
 import { Command, Option } from "commander";
-import { type MemberSettings, resolveAll, unknownVariableWarnings } from "../../../config/config.ts";
+import { type MemberSettings, type SettingInputs, resolveAll, unknownVariableWarnings } from "../../../config/config.ts";
 import { withoutEtcdFile } from "../../../config/etcd-file.ts";
 import { ETCD_ONLY_FLAGS, isSwitch, presentName } from "../../../config/etcd-flags.ts";
 import { WHOLE_FILE } from "../../../config/exemptions.ts";
@@ -31,8 +31,8 @@ export function command(): Command {
   command.addHelpText("after", SERVE_EXAMPLES);
   command.action(async () => {
     const readFile = configFileOf(command) === undefined ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
-    const inputs = startInputsOf(command, readFile);
-    const resolved = resolveAll(inputs);
+    let inputs = startInputsOf(command, readFile);
+    let resolved = resolveAll(inputs);
     if (command.getOptionValue("printConfig") === true) {
       const messages = [...settingsLog(resolved).map(({ message }) => message), ...unknownVariableWarnings(process.env)];
       for (const message of messages) console.error(`quorate: ${message}`);
@@ -40,12 +40,22 @@ export function command(): Command {
     }
     const { serve } = await import("../../../serve.ts");
     const reread = (): MemberSettings => resolveAll(startInputsOf(command, readFile));
+    if (resolved.ignored.size > 0 || mayIgnoreFile(inputs)) {
+      const { endUnprovenExemptions } = await import("../../../config/earlier-service.ts");
+      if (await endUnprovenExemptions(resolved.settings)) {
+        inputs = startInputsOf(command, readFile);
+        resolved = resolveAll(inputs);
+      }
+    }
     // Only a start shows whether the file's certificates and addresses can be used.
-    const mayIgnoreFile = inputs.file?.overridesEtcdVariables === true && inputs.exemptions?.allows(WHOLE_FILE) === true;
     const withoutFile = (problem: string): MemberSettings => resolveAll(withoutEtcdFile(inputs, problem));
-    await serve(resolved, reread, mayIgnoreFile ? withoutFile : undefined);
+    await serve(resolved, reread, mayIgnoreFile(inputs) ? withoutFile : undefined);
   });
   return command;
+}
+
+function mayIgnoreFile({ file, exemptions }: SettingInputs): boolean {
+  return file?.overridesEtcdVariables === true && exemptions?.allows(WHOLE_FILE) === true;
 }
 
 /** Prints the effective settings as a settings file. */
