@@ -1,7 +1,7 @@
 /** `quorate lock` and `elect` with real processes: ownership, and what happens to the command when the hold is lost. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { constants } from "node:os";
 import { join } from "node:path";
@@ -110,6 +110,52 @@ test.each([0, 1])("quorate queue take, %i times --follow: a signal that comes be
   expect(await worker.ended).toEqual({ code: times === 0 ? 143 : 0, stdout: "", stderr: "" });
   proxy.close();
   expect(await (await fetch(`${server.url}/v1/queues/late`)).json()).toMatchObject({ visible: 1, inFlight: 0 });
+});
+
+describe("behind a start script", () => {
+  /** A server that finishes its work only when the file exists. It prints the ID of the script, and reports when that has exited. */
+  const SERVER = `
+    const [, file, script] = process.argv;
+    process.on("SIGTERM", () => {
+      setInterval(() => {
+        if (process.ppid !== Number(script)) console.log("orphaned");
+        if (require("fs").existsSync(file)) process.exit();
+      }, 20);
+    });
+    setTimeout(() => {}, 600_000);
+    console.log(script);`;
+  const inFlight = async (): Promise<number> =>
+    ((await (await fetch(`${server.url}/v1/queues/job`)).json()) as { inFlight: number }).inFlight;
+  const leaders = async (): Promise<number> =>
+    Number(((await (await fetch(`${server.url}/v1/elections/job`)).json()) as { leader: object | null }).leader !== null);
+
+  test.each([
+    { command: "lock job", stopped: "quorate", held: () => holders("job") },
+    { command: "lock job", stopped: "the script", held: () => holders("job") },
+    { command: "elect job value", stopped: "quorate", held: leaders },
+    { command: "queue take job", stopped: "quorate", held: inFlight },
+  ])("$command holds on until the server has ended, after SIGTERM to $stopped", async ({ command, stopped, held }) => {
+    await fetch(`${server.url}/v1/queues/job`, { method: "POST", body: "work" });
+    const finished = join(tempDir("wrapped"), "finished");
+    const script = ["sh", "-c", '"$0" -e "$1" "$2" $$; echo not reached', process.execPath, SERVER, finished];
+    const running = quorate(...command.split(" "), "--", ...script);
+    try {
+      await expect.poll(running.stdout).toMatch(/^\d+$/m);
+      process.kill(stopped === "quorate" ? running.child.pid! : Number(/^\d+$/m.exec(running.stdout())![0]), "SIGTERM");
+      // Each line takes a turn of the server, in which a release would arrive.
+      await expect.poll(() => running.stdout().match(/orphaned/g)?.length ?? 0).toBeGreaterThan(25);
+      expect(await held()).toBe(1);
+    } finally {
+      writeFileSync(finished, "");
+    }
+    expect([(await running.ended).code, await held()]).toEqual([143, 0]);
+  });
+
+  test("a daemon that is left at a normal exit keeps running, without the lock", async () => {
+    const { code, stdout } = await quorate("lock", "job", "--", "sh", "-c", "sleep 1000 >/dev/null 2>&1 & echo $!").ended;
+    expect([code, isAlive(Number(stdout)), await holders("job")]).toEqual([0, true, 0]);
+    process.kill(Number(stdout));
+  });
 });
 
 describe("quorate lock", () => {

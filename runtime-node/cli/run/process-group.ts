@@ -4,14 +4,17 @@
  */
 import { readFileSync, readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { BackgroundJob } from "../commands/recipes/job.ts";
+import type { Job } from "../commands/recipes/job.ts";
 import { startGuard } from "../process-guard.ts";
 
 /** No event reports the end of a process that is not our child. */
 const POLL_MS = 50;
 
-/** Waits until all processes of a command have ended, and kills those that remain after `graceMs`. The caller has asked them to end. */
-export async function killAfterGrace(job: BackgroundJob, graceMs: number): Promise<void> {
+/**
+ * Waits until all processes of a command have ended, and kills those that remain after `graceMs`. The caller has asked them to end.
+ * @param onKill called before any are killed
+ */
+export async function killAfterGrace(job: Job, graceMs: number, onKill?: () => void): Promise<void> {
   const { pid } = job;
   // Without a process group, the command has not started, or it runs on Windows, where the request to end terminates all processes.
   if (pid === undefined) return void (await job.ended.catch(() => {}));
@@ -21,6 +24,7 @@ export async function killAfterGrace(job: BackgroundJob, graceMs: number): Promi
   guard.watch(pid);
   try {
     if (await endsWithin(pid, graceMs)) return;
+    onKill?.();
     job.send("SIGKILL");
     await endsWithin(pid, KILLED_MS);
   } finally {

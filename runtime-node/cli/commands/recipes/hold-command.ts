@@ -11,6 +11,7 @@ import type { Cluster } from "../../connection/cluster.ts";
 import { printOutages } from "../../connection/outage-log.ts";
 import { throughOutages } from "../../connection/through-outages.ts";
 import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
+import { untilStopped } from "./job-end.ts";
 import { startJob } from "./job.ts";
 
 /** A session counts as lost at least half a second before its lease expires. */
@@ -50,17 +51,23 @@ export async function acquireWithRetry<T>(
   const context = cluster.client();
   const untilMs = deadlineOf(context, wait);
   const leftMs = (): number => Math.max(0, Math.ceil(untilMs - context.host.monotonicMs()));
-  return throughOutages(cluster, { signal, givesUp: () => leftMs() === 0 }, () => acquire(wait === undefined ? undefined : leftMs()));
+  return throughOutages(cluster, { signal, givesUp: () => leftMs() === 0 }, () =>
+    acquire(wait === undefined ? undefined : `${leftMs()}ms`),
+  );
 }
 
 /**
- * Runs a command until it ends or the hold is lost. Signals are passed on to it.
+ * Runs a command until it has stopped or the hold is lost. Signals are passed on to it.
  * @returns its exit code, or 128 plus the number of the signal that ended it
  * @throws CommandError if it cannot be started, or the hold was lost
  */
 export async function runWhileHeld(hold: Hold, command: readonly string[], env: Readonly<Record<string, string>>): Promise<number> {
   if (hold.signal.aborted) throw lostError(hold, `${command[0]} was about to start`);
-  const send = (signal: NodeJS.Signals): void => job.send(signal);
+  const sent = new Set<NodeJS.Signals>();
+  const send = (signal: NodeJS.Signals): void => {
+    sent.add(signal);
+    job.send(signal);
+  };
   // Installed before the command starts, since a signal can arrive at any time.
   const stopPassing = forwardSignals(send);
   process.on("SIGTSTP", ignoreSuspend);
@@ -75,7 +82,7 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
   // The hold may be lost already, if this process was suspended while the command started.
   const unlink = whenAborted(hold.signal, lost);
   try {
-    const code = await job.ended;
+    const code = await untilStopped(job, sent);
     if (hold.signal.aborted) {
       send("SIGKILL"); // background processes that the command left
       throw lostError(hold, `${command[0]} was running, and the command was ended`);

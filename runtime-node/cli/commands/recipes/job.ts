@@ -18,13 +18,13 @@ export interface Job {
   readonly hasTerminal: boolean;
   /** The exit code, or 128 plus the number of the signal that ended it. Rejects with CommandError if it cannot be started. */
   readonly ended: Promise<number>;
+  /** The ID of the command's first process and of its process group. Undefined unless it has started, and on Windows. */
+  readonly pid: number | undefined;
   /** Sends a signal to all processes of the command, if there are any left. On Windows, all signals but SIGINT terminate them. */
   send(signal: NodeJS.Signals): void;
 }
 
 export interface BackgroundJob extends Job {
-  /** The ID of the command's first process and of its process group. Undefined if it could not be started, and on Windows. */
-  readonly pid: number | undefined;
   /** Sends a signal to the first process only, if it still runs. */
   sendToMain(signal: NodeJS.Signals): void;
 }
@@ -124,9 +124,17 @@ function atTerminal(command: readonly string[], env: Environment, beforeResume: 
     shell.once("error", (error) => reject(new CommandError(`cannot start a shell to run it: ${error.message}`)));
     shell.once("exit", (status, signal) => resolve(codeOf(status, signal)));
   }).finally(() => guard.close());
-  void group.then((pid) => guard.watch(pid));
+  let groupId: number | undefined;
+  void group.then((pid) => guard.watch((groupId = pid)));
   void ended.then((code) => code === codeOf(null, "SIGINT") && process.once("exit", interrupted)).catch(() => {});
-  return { hasTerminal: true, ended, send: (signal) => void group.then((pid) => sendTo(pid, signal)) };
+  return {
+    hasTerminal: true,
+    ended,
+    get pid() {
+      return groupId;
+    },
+    send: (signal) => void group.then((pid) => sendTo(pid, signal)),
+  };
 }
 
 /** Ctrl-C reached only the command. Propagate it, so that an enclosing loop or script exits as well. */

@@ -33,11 +33,15 @@ command cannot be started, and 128 for a wrong command line.
 
 If the store is unreachable for longer than --ttl, a waiting client rejoins at the end of the wait queue afterwards.
 
-Signals are passed on to the command. If the lock is lost or taken away, the command and all processes that it started get SIGTERM, and
-SIGKILL 0.4 s later. The same happens if this process is killed. Processes that the command leaves in the background when it ends are not
-stopped, and run without the lock. A command that ctrl-Z has stopped keeps the lock for --ttl; it continues only if nobody else has held the
-lock in the meantime. If this process itself is suspended in another way (SIGSTOP), it cannot end the command before it continues. To be safe,
-let the systems that the command writes to reject any QUORATE_FENCE lower than the last one they have seen.
+Signals are passed on to the command. If one stops it, the lock is held until all processes that it started have ended. Those that outlast
+the command by 10 s are killed. Processes that it leaves in the background at a normal exit are not stopped, and run without the lock.
+
+If the lock is lost or taken away, the command and all processes that it started get SIGTERM, and SIGKILL 0.4 s later. The same happens if
+this process is killed.
+
+A command that ctrl-Z has stopped keeps the lock for --ttl; it continues only if nobody else has held the lock in the meantime. If this
+process itself is suspended in another way (SIGSTOP), it cannot end the command before it continues. To be safe, let the systems that the
+command writes to reject any QUORATE_FENCE lower than the last one they have seen.
 
 On Windows, the processes are terminated at once instead of getting signals. One whose parent has already exited is not found.`;
 

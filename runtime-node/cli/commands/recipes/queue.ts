@@ -16,6 +16,7 @@ import { printOutages } from "../../connection/outage-log.ts";
 import { throughOutages } from "../../connection/through-outages.ts";
 import { NotFoundError } from "../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";
+import { untilStopped } from "./job-end.ts";
 import { inBackground } from "./job.ts";
 import { messageCommands } from "./queue-messages.ts";
 import { readStandardInput } from "../../standard-input.ts";
@@ -134,10 +135,14 @@ async function notRun(error: Error, reject: (reason: string) => Promise<unknown>
 /** Runs the program. It must not outlive this process, since its message is then redelivered to another consumer. */
 async function runWith(words: readonly string[], { id, deliveries, body }: Message): Promise<number> {
   const env = { ...process.env, QUORATE_MESSAGE_ID: id, QUORATE_DELIVERIES: String(deliveries) };
-  const stopPassing = forwardSignals((signal) => job.send(signal));
+  const sent = new Set<NodeJS.Signals>();
+  const stopPassing = forwardSignals((signal) => {
+    sent.add(signal);
+    job.send(signal);
+  });
   const job = inBackground(words, env, toUint8Array(body));
   try {
-    return await job.ended;
+    return await untilStopped(job, sent);
   } finally {
     stopPassing();
   }
