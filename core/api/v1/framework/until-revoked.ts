@@ -5,6 +5,7 @@ import { whenAborted } from "../../../recipes/when-aborted.ts";
 import type { Member, OnRevoked } from "../../../replica/member.ts";
 import type { ApiReply, ReplySink } from "../../http/exchange.ts";
 import { problemOf } from "../../http/problem.ts";
+import { STREAM_HEADERS } from "./waiting.ts";
 
 interface LongCall {
   readonly member: Pick<Member, "onRevoked">;
@@ -29,7 +30,7 @@ export function untilRevoked<C extends LongCall>(
         Promise.resolve(handle({ ...call, signal: ended.signal })).then(resolve, reject);
       });
       const { body, headers } = reply;
-      if (typeof body !== "function" || headers["content-type"] !== "text/event-stream") return reply;
+      if (typeof body !== "function" || headers["content-type"] !== STREAM_HEADERS["content-type"]) return reply;
       return { ...reply, body: (sink) => body(endingOnRevocation(sink, onRevoked)) };
     } finally {
       unsubscribe();
