@@ -137,7 +137,7 @@ class EdgeReplica {
     const reads = body === undefined ? "" : readsIn(body);
     if (reads === undefined || (reads === "" && !isRead(request, url))) return this.#forward(request, url, body);
     const wait = url.searchParams.get("wait");
-    const known = request.headers.get("if-none-match");
+    const known = withoutWeakMark(request.headers.get("if-none-match"));
     // Only the store knows what such a request waits for, such as the opening of a barrier.
     if (wait !== null && (known === null || !isDuration(wait))) return this.#forward(request, url, body);
     url.searchParams.delete("wait");
@@ -222,7 +222,7 @@ class EdgeReplica {
       if ([401, 403, 404].includes(reply.status)) this.#forget(key);
       return { status: reply.status, headers, body };
     }
-    const etag = reply.headers.get("etag");
+    const etag = withoutWeakMark(reply.headers.get("etag"));
     return { cached: this.#store(key, { status: 200, headers: [...headers], body, etag, revision, atMs }, before) };
   }
 
@@ -371,10 +371,7 @@ function respond(request: Request, cached: CacheEntry, known: string | null, sta
   if (status === "hit") for (const name of ["quorate-time", "date"]) headers.delete(name);
   headers.set("quorate-revision", String(cached.revision));
   headers.set(CACHE_STATUS, `quorate; ${status}`);
-  const isKnown =
-    known !== null &&
-    cached.etag !== null &&
-    (known === "*" || known.split(",").some((one) => one.trim().replace(/^W\//, "") === cached.etag));
+  const isKnown = known !== null && cached.etag !== null && (known === "*" || known.split(",").some((one) => one.trim() === cached.etag));
   if (isKnown) return new Response(null, { status: 304, headers });
   return new Response(request.method === "HEAD" ? null : cached.body, { status: cached.status, headers });
 }
@@ -405,4 +402,9 @@ function within<T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>
       (error: Error) => done(() => reject(error)),
     );
   });
+}
+
+/** A compressing proxy, before or behind the replica, marks ETags as weak. They still name the same version. */
+function withoutWeakMark(etags: string | null): string | null {
+  return etags?.replaceAll('W/"', '"') ?? null;
 }

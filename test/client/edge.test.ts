@@ -128,6 +128,19 @@ describe("a read replica", () => {
     expect((await read("/v1/kv/known?revision=none"))[0]).toBe(400);
   });
 
+  test.each(["before", "behind"])("recognizes an ETag that a proxy %s it has marked as weak", async (where) => {
+    const weakening = async (url: string, init: RequestInit): Promise<Response> => {
+      const reply = await fetch(url, init);
+      const headers = new Headers(reply.headers);
+      if (reply.status === 200) headers.set("etag", `W/${headers.get("etag")}`);
+      return new Response(reply.body, { status: reply.status, headers });
+    };
+    if (where === "behind") edge = edgeReplica({ url: server.url, now: () => nowMs, fetch: weakening });
+    const known = { "if-none-match": `W/"${await put("weak", "one")}"` };
+    expect((await read("/v1/kv/weak", known))[0]).toBe(304);
+    expect((await read("/v1/kv/weak?wait=1ms", known))[0]).toBe(304);
+  });
+
   test("forwards writes, streams and other protocols", async () => {
     const written = await edge(new Request("http://edge.test/v1/kv/through", { method: "PUT", body: "the edge" }));
     expect(written.status).toBe(201);

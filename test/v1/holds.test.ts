@@ -228,6 +228,8 @@ test("elections: the leader is reported immediately, by long poll and as a strea
   expect(await stream.next()).toMatchObject({ event: "leader", data: { value: "10.0.0.1", term: leader["fence"] } });
   const same = await ask("GET", "/v1/elections/db", { headers: { "if-none-match": reply.headers.get("etag")! } });
   expect(same.status).toBe(304);
+  const weakened = await ask("GET", "/v1/elections/db", { headers: { "if-none-match": `W/${reply.headers.get("etag")!}` } });
+  expect(weakened.status).toBe(304);
   await json(200, "PUT", `/v1/elections/db/${String(leader["lease"])}`, { body: "10.0.0.2" });
   expect(await stream.next()).toMatchObject({ data: { value: "10.0.0.2" } });
   const heir = json(201, "POST", "/v1/elections/db?wait=20s", { body: "10.0.0.3" });

@@ -103,7 +103,8 @@ const get = operation("GET", "/v1/elections/{name}", () => ({
 
 async function poll(call: Call<z.output<typeof namedParams>, { wait?: number | undefined }, { "if-none-match"?: string | undefined }>) {
   const { context, params, query, headers, services } = call;
-  const known = headers["if-none-match"];
+  // A proxy that compresses a reply marks its ETag as weak.
+  const known = headers["if-none-match"]?.replace(/^W\//, "");
   if (known === undefined) return stateReply(call, await electionState(context, params.name, { signal: call.signal }));
   // Read the wait queue only for a reply, because thousands of polls may wait here.
   const unlessKnown = async (seen: Observation): Promise<ElectionState | undefined> => {
