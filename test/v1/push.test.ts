@@ -10,6 +10,7 @@ import { retryAfterMs } from "../../core/api/v1/jobs/push-failure.ts";
 import { PushJob } from "../../core/api/v1/jobs/push-job.ts";
 import { PushLane } from "../../core/api/v1/jobs/push-lane.ts";
 import { AttemptLog, readAttempts } from "../../core/api/v1/jobs/push-log.ts";
+import { ScheduleJob } from "../../core/api/v1/jobs/schedule-job.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { errNoSpace, errTimeout } from "../../core/errors.ts";
@@ -173,6 +174,18 @@ describe("a target", () => {
     member.advance(1_100);
     await runDue(new PushJob(services));
     expect(bodies().toSorted()).toEqual([..."abcd"]);
+  });
+
+  test("keeps up with a schedule that runs exactly at its rate", async () => {
+    await call("PUT", "/v1/schedules/s", { every: "10s", queue: "q", target: { url: URL_OK, rate: { limit: 1, per: "10s" } } });
+    const schedules = new ScheduleJob(services);
+    onTestFinished(() => schedules.stop());
+    for (let half = 0; half < 41; half++) {
+      member.advance(5_000);
+      await schedules.runDue(new AbortController().signal);
+      await runDue();
+    }
+    expect(received.length).toBeGreaterThanOrEqual(19);
   });
 
   test("gets nothing while paused, and no cancelled message", async () => {

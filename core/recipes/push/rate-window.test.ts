@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { Xoshiro128 } from "../../raft/prng.ts";
-import { type Starts, recentStarts, roomIn, withStarts } from "./rate-window.ts";
+import { type Starts, recentStarts, roomIn, withScheduledStarts, withStarts } from "./rate-window.ts";
+import type { TargetRate } from "./target-settings.ts";
 
 const BEGIN_MS = 1_900_000_000_000;
 
@@ -41,4 +42,38 @@ test.each<[string, Record<string, unknown> | undefined, number]>([
 ])("counts what is free with %s", (_, stored, free) => {
   const rate = { limit: 10, perMs: 10_000 };
   expect(roomIn(rate, recentStarts(rate, stored, BEGIN_MS)).free).toBe(free);
+});
+
+/** When each run of a schedule starts, if starting one takes up to 50 ms. */
+function scheduledStarts(rate: TargetRate, everyMs: number, runs: number): number[] {
+  const prng = new Xoshiro128(rate.limit, "scheduled starts");
+  const times: number[] = [];
+  let starts: Starts[] = [];
+  for (let nowMs = BEGIN_MS; times.length < runs; times.push(nowMs)) {
+    nowMs = Math.max(nowMs, BEGIN_MS + times.length * everyMs);
+    const { free, retryAtMs } = roomIn(rate, recentStarts(rate, { starts }, nowMs));
+    nowMs = (free === 0 ? retryAtMs : nowMs) + (prng.u32() % 50);
+    starts = withScheduledStarts(rate, { starts }, nowMs, 1);
+    expect(starts.length).toBeLessThanOrEqual(72);
+  }
+  return times;
+}
+
+test.each([
+  { limit: 1, perMs: 1_000 },
+  { limit: 5, perMs: 5_000 },
+  { limit: 1, perMs: 3_600_000 },
+  { limit: 60, perMs: 60_000 },
+  { limit: 100, perMs: 100_000 },
+  { limit: 300, perMs: 300_000 },
+])("a schedule at exactly $limit in $perMs ms does not fall behind", (rate) => {
+  const everyMs = rate.perMs / rate.limit;
+  const lags = scheduledStarts(rate, everyMs, 40 * rate.limit).map((atMs, index) => atMs - BEGIN_MS - index * everyMs);
+  expect(Math.max(...lags)).toBeLessThan(rate.limit > 64 ? rate.perMs / 32 : 100);
+});
+
+test("a schedule that is faster than the rate is held to it", () => {
+  const times = scheduledStarts({ limit: 2, perMs: 10_000 }, 1_000, 100);
+  for (const [index, atMs] of times.entries()) expect(atMs - BEGIN_MS).toBeGreaterThanOrEqual(Math.floor(index / 2) * 10_000);
+  expect(times.filter((atMs, index) => (times[index + 2] ?? Infinity) - atMs < 10_000 - 50)).toEqual([]);
 });

@@ -22,7 +22,7 @@ import { QuorateError, isQuorateError, isReason } from "../../../errors.ts";
 import { assert } from "../../../invariant.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Permit } from "../../../recipes/push/outbound-port.ts";
-import { type Starts, recentStarts, roomIn, withStarts } from "../../../recipes/push/rate-window.ts";
+import { recentStarts, roomIn, withScheduledStarts, withStarts } from "../../../recipes/push/rate-window.ts";
 import { Signer } from "../../../recipes/push/signature.ts";
 import type { TargetAccess } from "../../../recipes/push/target-access.ts";
 import { rateKey, secretsKey, targetKey, targetKeys } from "../../../recipes/push/target-keys.ts";
@@ -336,7 +336,7 @@ export class PushLane {
     if (slots <= 0) return 0;
     const { rate } = target.settings;
     if (rate === undefined) return slots;
-    const { free, retryAtMs } = roomIn(rate, this.#recentStarts(rate));
+    const { free, retryAtMs } = roomIn(rate, recentStarts(rate, this.#rateState(), services.host.clockMs()));
     if (free === 0) this.wakeAt(retryAtMs);
     return Math.min(free, slots);
   }
@@ -368,9 +368,9 @@ export class PushLane {
   }
 
   /** The state of the rate limit is in the store, so that it also holds across leaders, and on an object that sleeps. */
-  #recentStarts(rate: TargetRate): Starts[] {
+  #rateState(): Readonly<Record<string, unknown>> | undefined {
     const kv = this.#local(rateKey(this.#queue));
-    return recentStarts(rate, kv && objectIn(kv.value), this.#host.services.host.clockMs());
+    return kv && objectIn(kv.value);
   }
 
   async #takeAndSend(context: RecipeContext, declared: Pick<Attempt, keyof Declared>, max: number): Promise<void> {
@@ -400,7 +400,7 @@ export class PushLane {
       const probeAtMs = await this.#outcomes.probe(target, () => checkWithPermit(services, { ...declared, instances }, stopped));
       return this.wakeAt(probeAtMs ?? Infinity);
     }
-    if (rate !== undefined) await this.#finish(this.#saveStarts(rate, messages.length));
+    if (rate !== undefined) await this.#finish(this.#saveStarts(rate, messages));
     for (const message of messages) this.#host.track(this.#finish(this.#deliver(context, { ...declared, instances, message })));
     this.#releasePermits();
   }
@@ -463,10 +463,14 @@ export class PushLane {
   }
 
   /** Messages that have been taken are not held back if the store refuses this. */
-  async #saveStarts(rate: TargetRate, count: number): Promise<void> {
-    const value = { starts: withStarts(rate, this.#recentStarts(rate), this.#host.services.host.clockMs(), count) };
+  async #saveStarts(rate: TargetRate, messages: TakenMessages["messages"]): Promise<void> {
+    const [stored, nowMs] = [this.#rateState(), this.#host.services.host.clockMs()];
+    const areScheduled = messages.every(({ scheduledAt }) => scheduledAt !== undefined);
+    const starts = areScheduled
+      ? withScheduledStarts(rate, stored, nowMs, messages.length)
+      : withStarts(rate, recentStarts(rate, stored, nowMs), nowMs, messages.length);
     try {
-      await commit(this.#host.root, txnOf([hasTarget(this.#queue)], [putOp(rateKey(this.#queue), jsonValue(value))]));
+      await commit(this.#host.root, txnOf([hasTarget(this.#queue)], [putOp(rateKey(this.#queue), jsonValue({ starts }))]));
     } catch (error) {
       if (!isQuorateError(error)) throw error;
     }
