@@ -1,4 +1,5 @@
 /** Translates cron expressions of crontabs, Kubernetes and AWS EventBridge to the syntax of croner. */
+import { ZONE_PREFIX } from "../../core/recipes/queues/time-zone.ts";
 
 export interface CronPattern {
   readonly pattern: string;
@@ -9,7 +10,7 @@ const WEEKDAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
 /** @param tz time zone given separately from the expression @throws Error that describes the problem */
 export function patternOf(expression: string, tz: string | undefined): CronPattern {
-  const [prefix = "", , zone] = /^\s*(?:CRON_)?TZ=(["']?)([^\s"']+)\1\s/.exec(expression) ?? [];
+  const [prefix = "", , zone] = ZONE_PREFIX.exec(expression) ?? [];
   if (zone !== undefined && tz !== undefined && zone !== tz) throw new Error(`the time zone ${tz} differs from ${zone} in the expression`);
   const text = expression.slice(prefix.length).trim();
   if (/^(?:rate\(|@every\b)/.test(text)) throw new Error(`${text} is an interval: set every instead of cron, such as "5m"`);

@@ -15,7 +15,7 @@ export function acquireLocks(context: RecipeContext, names: readonly string[], o
   return withWaitTimeout(context, timeoutAsWait(options), (given) =>
     rejoining(context, given, (untilMs, isFirst) =>
       pollOnce(context, { untilMs, signal: given.signal, isFirst }, (_waitMs, _isLast, nowMs) => {
-        const wait = untilMs === Infinity ? undefined : Math.ceil(Math.max(0, untilMs - nowMs));
+        const wait = untilMs === Infinity ? undefined : `${Math.ceil(Math.max(0, untilMs - nowMs))}ms`;
         return acquireAll(acquireLock, context, names, { ...given, wait });
       }),
     ),

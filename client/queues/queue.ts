@@ -329,7 +329,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     };
     const drained = await drainMessages(this.#context, this.#name, work, {
       ...rest,
-      deadlineMs: span === undefined ? undefined : milliseconds(span, "deadline"),
+      deadlineMs: span === undefined ? undefined : parseDurationOption(span, "deadline"),
       visibilityMs: this.#visibilityOf(visibility),
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });

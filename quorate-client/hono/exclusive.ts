@@ -68,7 +68,7 @@ async function acquire(q: Client, lock: string, waitMs: number, options: Exclusi
   const join = (over: AbortSignal) => queueForLock(q, lock, { wait: 0, ttl: options.ttl, signal: over });
   const first = await callStore(q, options, join, { signal, cleansUp: true });
   if (first === undefined || "fence" in first) return first;
-  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: waitMs, signal: over });
+  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: options.wait ?? waitMs, signal: over });
   let found: Hold | typeof first | undefined = first;
   try {
     if (waitMs > 0) found = await callStore(q, options, resume, { signal, waitMs });

@@ -96,7 +96,7 @@ export async function acquireAll(
     const held = new Map<string, Hold>();
     try {
       for (const { name } of sorted) {
-        const wait = until === undefined ? undefined : Math.max(0, until - host.monotonicMs());
+        const wait = until === undefined ? undefined : `${Math.ceil(Math.max(0, until - host.monotonicMs()))}ms`;
         held.set(name, await acquire(context, name, { ...options, session, wait }));
       }
     } catch (error) {

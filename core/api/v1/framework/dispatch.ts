@@ -130,7 +130,11 @@ export class Dispatcher {
   #problemReply(error: unknown, request: ApiRequest): ApiReply {
     const known = isQuorateError(error) ? error : undefined;
     if (known === undefined) this.#services.onInternalError(error, request.source);
-    return problemReply(withCredentialsDetail(known ?? errInternal(), request));
+    const reply = problemReply(withCredentialsDetail(known ?? errInternal(), request));
+    const isRefused = reply.status <= 403; // invalid or not permitted, whatever its durations are
+    const operation = isRefused ? undefined : this.#find(request)?.operation;
+    const warning = operation && this.#unitWarnings.checkFailed(operation, request);
+    return warning === undefined ? reply : { ...reply, headers: { ...reply.headers, [WARNING_HEADER]: warning } };
   }
 
   /** See `Route`. */
@@ -189,9 +193,10 @@ export class Dispatcher {
         : this.#deduplicator.handle(entry.operation, call, key));
       const warning = this.#unitWarnings.check(entry.operation, head.request);
       if (!entry.hasEvents && warning === undefined) return reply;
+      const warnings = [reply.headers[WARNING_HEADER], warning].filter(Boolean).join(" ");
       return {
         ...reply,
-        headers: { ...reply.headers, ...(entry.hasEvents && { vary: "accept" }), ...(warning && { [WARNING_HEADER]: warning }) },
+        headers: { ...reply.headers, ...(entry.hasEvents && { vary: "accept" }), ...(warning && { [WARNING_HEADER]: warnings }) },
       };
     } catch (error) {
       head.member.audit?.refused(error);

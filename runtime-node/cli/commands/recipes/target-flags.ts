@@ -2,6 +2,7 @@
 import { readFile, stat } from "node:fs/promises";
 import type { Command } from "commander";
 import { type Target, getTarget } from "../../../../client/push/target.ts";
+import { formatDuration } from "../../../../client/warnings.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { decodeText } from "../../../config/saved-text.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";
@@ -59,13 +60,13 @@ export function withTargetFlags(command: Command): Command {
 export async function targetOf(flags: TargetFlags, client: RecipeContext, queue: string): Promise<Target | undefined> {
   const { url, service, binding, path, contentType, secretFile, headersFile } = flags;
   const backoff = {
-    min: optional(flags.backoffMin, durationOf, "--backoff-min"),
-    max: optional(flags.backoffMax, durationOf, "--backoff-max"),
+    min: formatDuration(optional(flags.backoffMin, durationOf, "--backoff-min"), "backoff.min"),
+    max: formatDuration(optional(flags.backoffMax, durationOf, "--backoff-max"), "backoff.max"),
   };
   const settings = {
     path,
     contentType,
-    timeout: optional(flags.timeout, durationOf, "--timeout"),
+    timeout: formatDuration(optional(flags.timeout, durationOf, "--timeout"), "timeout"),
     concurrency: optional(flags.concurrency, wholeOf, "--concurrency"),
     rate: optional(flags.rate, rateOf, "--rate"),
     backoff: countGiven(backoff) === 0 ? undefined : backoff,

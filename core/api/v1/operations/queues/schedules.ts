@@ -16,10 +16,12 @@ import {
 } from "../../../../recipes/queues/schedule.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
+import { zoneWarning } from "../../../../recipes/queues/time-zone.ts";
 import { keysUnder, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
 import { targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { commit } from "../../../../recipes/retry.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
+import { WARNING_HEADER } from "../../../../recipes/unit-warning.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { readKey } from "../../../read-keys.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
@@ -157,6 +159,11 @@ function firstRunOf(schedule: Schedule, author: string | undefined, { member, ho
   return mayRun ? nextTick(schedule, Math.ceil(host.clockMs())) : null;
 }
 
+function warningHeaders(schedule: Pick<Schedule, "cron" | "tz">): Record<string, string> {
+  const warning = zoneWarning(schedule);
+  return warning === undefined ? {} : { [WARNING_HEADER]: warning };
+}
+
 const put = operation("PUT", PATH, () => ({
   group: GROUPS.schedules,
   summary: "Sets a schedule, which adds messages to a queue at set times.",
@@ -178,9 +185,9 @@ const put = operation("PUT", PATH, () => ({
     const beside = target && (() => planTargetOf(call, schedule.queue, target));
     const firstAtMs = firstRunOf(schedule, author, services);
     const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, derivation, firstAtMs, beside, signal });
-    return json(200, { revision });
+    return json(200, { revision }, undefined, warningHeaders(schedule));
   },
-  replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),
+  replay: ({ body }, recorded) => json(200, { revision: declaredAt(recorded) }, undefined, warningHeaders(body)),
 }));
 
 const read = operation("GET", PATH, () => ({
@@ -191,7 +198,8 @@ const read = operation("GET", PATH, () => ({
   handle: async ({ params: { name }, context, member, services, signal }) => {
     const found = await readSchedule(context, name, { signal });
     if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
-    return json(200, toJson({ services, member }, found), undefined, { etag: etagOf(found.modRevision), "cache-control": "no-cache" });
+    const headers = { etag: etagOf(found.modRevision), "cache-control": "no-cache", ...warningHeaders(found) };
+    return json(200, toJson({ services, member }, found), undefined, headers);
   },
 }));
 
