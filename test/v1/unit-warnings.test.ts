@@ -48,7 +48,7 @@ test("the client warns once for each option", async () => {
 test("waits, reservations and backoffs are checked too", async () => {
   expect(await warningFor("POST", "locks/free?wait=30")).toMatch(/^wait 30 /);
   const tooShort = await fetch(`${server.url}/v1/locks/free?wait=30`, { method: "POST" });
-  expect([tooShort.status, tooShort.headers.get("quorate-warning")]).toEqual([409, expect.stringMatching(/^wait 30 /)]);
+  expect([tooShort.status, tooShort.headers.get("quorate-warning")]).toEqual([423, expect.stringMatching(/^wait 30 /)]);
   expect(await warningFor("POST", "limits/api/bob?limit=5&per=1m&reserve=2&for=5")).toMatch(/^for 5 /);
   expect(await warningFor("GET", "groups/workers?stableFor=5")).toMatch(/^stableFor 5 /);
   expect(await warningFor("GET", "groups/workers?stableFor=300")).toBeNull();
