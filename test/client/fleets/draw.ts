@@ -1,134 +1,117 @@
-/** Draws a fleet at random: the instances of a service, their faults, and their callers. */
-import { SeededRandom } from "../../helpers/seeded-random.ts";
+/** Draws the parts of a fleet at random. */
+import type { SeededRandom } from "../../helpers/seeded-random.ts";
+import {
+  FAULTS_MS,
+  type Fault,
+  type Fleet,
+  type FleetInstance,
+  type FleetRequest,
+  RECOVERED_MS,
+  RECOVERY_MS,
+  type Result,
+} from "./fleet.ts";
 
-/** Faults begin and end within this time. */
-export const FAULTS_MS = 60_000;
-/** After the last fault, every instance has this long to get its share back. */
-export const RECOVERY_MS = 60_000;
-/** How long the shares are counted after that. */
-const RECOVERED_MS = 30_000;
+/** A fleet before it has a number. */
+export type Draft = Omit<Fleet, "seed">;
 
-/** What an instance does instead of answering with status 200. */
-export type Result = number | "refused" | "unreachable" | "reset" | "hang";
+export const logUniform = (random: SeededRandom, from: number, to: number): number => from * (to / from) ** random.real();
+export const times = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
 
-/** Replaces a part of the results. */
-export interface Trouble {
-  readonly result: Result | "slow" | "pause";
-  /** From 0 to 1. */
-  readonly part: number;
-  /** Default: all routes. */
-  readonly route?: number | undefined;
-  readonly onlyWrites?: boolean;
-}
-
-export interface Fault extends Trouble {
-  readonly instances: readonly number[];
-  readonly fromMs: number;
-  readonly toMs: number;
-}
-
-export interface FleetInstance {
-  readonly weight: number;
-  readonly zone: string | undefined;
-  /** The median for each route. */
-  readonly latencyMs: readonly number[];
-  /** What only this instance always does, such as a version that lacks a route. */
-  readonly quirk: Trouble | undefined;
-  /** With this many open requests, it answers 503. */
-  readonly capacity: number;
-}
-
-export interface FleetRequest {
-  readonly atMs: number;
-  readonly route: number;
-  readonly isWrite: boolean;
-  /** From 0 to 1. It decides about the troubles of a route, so that the request meets them at every instance. */
-  readonly luck: number;
-  /** Multiplies the median latency. */
-  readonly size: number;
-}
-
-export interface Fleet {
-  readonly seed: number;
-  readonly instances: readonly FleetInstance[];
-  /** What all instances always do. */
-  readonly common: Trouble | undefined;
-  readonly faults: readonly Fault[];
-  /** The zone that the callers prefer. */
-  readonly zone: string | undefined;
-  readonly perSecond: number;
-  readonly patienceMs: number;
-  /** After so many requests, a new gateway process begins, which knows nothing. */
-  readonly requestsPerProcess: number;
-  readonly requests: readonly FleetRequest[];
-}
-
-const logUniform = (random: SeededRandom, from: number, to: number): number => from * (to / from) ** random.real();
-const times = <T>(count: number, make: (at: number) => T): T[] => Array.from({ length: count }, (_, at) => make(at));
-
-export function drawFleet(seed: number): Fleet {
-  const random = new SeededRandom(seed, "fleet");
-  const perSecond = logUniform(random, 0.3, 50);
+/** A fleet without faults, but with any mix of weights, zones, versions, long polls and routes that fail. Its workers are unlimited. */
+export function drawVariedFleet(random: SeededRandom): Draft {
+  const perSecond = logUniform(random, 0.3, 40);
   const routesMs = times(random.int(1, 4), (route) =>
     route > 0 && random.hit(0.2) ? logUniform(random, 4_000, 25_000) : logUniform(random, 5, 2_500),
   );
-  const instances = drawInstances(random, routesMs, perSecond);
+  const instances = drawVariedInstances(random, routesMs);
   // Not 521: a route that passes it on from its own upstream looks like a dead server until that has answered again.
   const commonResult = random.pick<Result>([404, 401, 500, 503, "reset"]);
   const route = random.int(0, routesMs.length - 1);
-  const common = random.hit(0.4) ? { result: commonResult, route, part: random.pick([0.02, 0.2, route > 0 ? 1 : 0.4]) } : undefined;
-  const faults = times(random.pick([0, 1, 1, 1, 2, 3]), () => drawFault(random, instances, routesMs.length));
   return {
-    seed,
     instances,
-    common,
-    faults,
+    common: random.hit(0.4) ? { result: commonResult, route, part: random.pick([0.02, 0.2, route > 0 ? 1 : 0.4]) } : undefined,
+    faults: [],
+    dropsAbandonedWork: true,
+    restartMs: 0,
     zone: random.hit(0.5) ? instances[0]!.zone : undefined,
     perSecond,
     patienceMs: random.pick([1_000, 5_000, 5_000, 30_000, 120_000]),
     requestsPerProcess: random.pick([1, 20, 200, Infinity, Infinity, Infinity]),
-    requests: drawRequests(random, perSecond, routesMs.length),
+    requests: drawRequests(random, perSecond, routesMs.length, [0, 0.1, 0.5, 1]),
   };
 }
 
-function drawInstances(random: SeededRandom, routesMs: readonly number[], perSecond: number): FleetInstance[] {
+function drawVariedInstances(random: SeededRandom, routesMs: readonly number[]): FleetInstance[] {
   const count = random.pick([1, 2, 2, 2, 3, 4, 4, 6, 10, 25]);
   const zoneCount = random.pick([0, 0, 2, 3]);
   const canaryWeight = random.pick([1, 10]);
   const weightOf = random.pick([() => 1, () => random.int(1, 10), (at: number) => (at === count - 1 ? canaryWeight : 100)]);
-  const hasCapacity = random.hit(0.15);
   return times(count, (at) => {
     const isOtherVersion = at > 0 && random.hit(at === count - 1 ? 0.6 : 0.1);
     const speed = isOtherVersion ? logUniform(random, 0.01, 5) : logUniform(random, 0.8, 1.25);
-    const latencyMs = routesMs.map((ms) => ms * speed);
     const route = random.hit(0.7) ? random.int(0, routesMs.length - 1) : undefined;
     const quirk = { result: random.pick([404, 404, 401, 500]), route, part: random.pick([1, 1, 0.2]) };
-    const usuallyOpen = (perSecond * Math.max(...latencyMs)) / 1_000 / routesMs.length / count;
     return {
       weight: weightOf(at),
       zone: zoneCount === 0 ? undefined : `z${at % zoneCount}`,
-      latencyMs,
+      latencyMs: routesMs.map((ms) => ms * speed),
       quirk: isOtherVersion && random.hit(0.5) ? quirk : undefined,
-      capacity: hasCapacity ? Math.ceil(usuallyOpen * logUniform(random, 0.7, 3)) : Infinity,
+      workers: Infinity,
+      queueMax: 0,
     };
   });
 }
 
-function drawFault(random: SeededRandom, all: readonly FleetInstance[], routeCount: number): Fault {
+/**
+ * A fleet without faults, whose equal instances have a few workers and a queue.
+ * @param load the part of the time that the workers would need for all requests
+ * @param queueLengths one of these is the length of the queue, for each worker
+ */
+export function drawFleetWithWorkers(random: SeededRandom, load: number, queueLengths: readonly number[]): Draft {
+  const perSecond = logUniform(random, 4, 16);
+  const count = random.pick([2, 3, 3, 4, 6]);
+  const workers = random.pick([1, 2, 4, 8]);
+  const queueMax = workers * random.pick(queueLengths);
+  const requests = drawRequests(random, perSecond, 1, [0, 0, 0.1, 0.5]);
+  const meanSize = requests.reduce((sum, { size }) => sum + size, 0) / requests.length;
+  const latencyMs = (1_000 * load * count * workers) / perSecond / meanSize;
+  return {
+    instances: times(count, () => ({ weight: 1, zone: undefined, latencyMs: [latencyMs], quirk: undefined, workers, queueMax })),
+    common: undefined,
+    faults: [],
+    dropsAbandonedWork: random.hit(0.25),
+    restartMs: logUniform(random, 1_000, 10_000),
+    zone: undefined,
+    perSecond,
+    patienceMs: Math.max(4 * latencyMs, random.pick([5_000, 30_000])),
+    requestsPerProcess: random.pick([200, Infinity, Infinity]),
+    requests,
+  };
+}
+
+/** When a fault begins and ends. */
+export function drawPeriod(random: SeededRandom, shortestMs: number, longestMs: number): Pick<Fault, "fromMs" | "toMs"> {
+  const durationMs = logUniform(random, shortestMs, longestMs);
+  const fromMs = random.hit(0.15) ? 0 : random.real() * (FAULTS_MS - durationMs);
+  return { fromMs, toMs: fromMs + durationMs };
+}
+
+/** A fault of one instance, a zone, or several instances. */
+export function drawFault(random: SeededRandom, all: readonly FleetInstance[]): Fault {
   const chosen = random.int(0, all.length - 1);
   const isChosen = (at: number): boolean => at === chosen;
   const isInZone = (at: number): boolean => all[at]!.zone === all[chosen]!.zone;
   const isHit = random.pick([isChosen, isChosen, isChosen, isInZone, (at: number) => isChosen(at) || random.hit(0.5)]);
   const result = random.pick<Fault["result"]>(["refused", "unreachable", "reset", "hang", "pause", "slow", 500, 503, 521]);
   const needsRequest = result === "reset" || result === "hang" || result === "slow" || result === 500 || result === 503;
-  const scope = needsRequest ? random.pick([{}, {}, { part: 0.3 }, { onlyWrites: true }, { route: random.int(0, routeCount - 1) }]) : {};
-  const durationMs = logUniform(random, 500, result === "pause" ? 8_000 : 50_000);
-  const fromMs = random.hit(0.15) ? 0 : random.real() * (FAULTS_MS - durationMs);
-  return { result, part: 1, ...scope, instances: times(all.length, (at) => at).filter(isHit), fromMs, toMs: fromMs + durationMs };
+  const route = random.int(0, all[0]!.latencyMs.length - 1);
+  const scope = needsRequest ? random.pick([{}, {}, { part: 0.3 }, { onlyWrites: true }, { route }]) : {};
+  const period = drawPeriod(random, 500, result === "pause" ? 8_000 : 50_000);
+  return { result, part: 1, ...scope, instances: [...all.keys()].filter(isHit), ...period };
 }
 
-function drawRequests(random: SeededRandom, perSecond: number, routeCount: number): FleetRequest[] {
-  const writes = random.pick([0, 0.1, 0.5, 1]);
+function drawRequests(random: SeededRandom, perSecond: number, routeCount: number, writeParts: readonly number[]): FleetRequest[] {
+  const writes = random.pick(writeParts);
   const firstRoutePart = random.pick([0.3, 0.8]);
   const spread = random.pick([1.1, 3]);
   const requests: FleetRequest[] = [];
