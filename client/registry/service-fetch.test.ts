@@ -147,6 +147,13 @@ describe("the attempts of one read", () => {
     expect((await read(inTurn, options)).attempts).toBe(attempts);
   });
 
+  test("continue after a refused connection, even if other reads have used up the retries", async () => {
+    answers = Object.fromEntries(IDS.map((id) => [id, status(503)]));
+    for (let count = 0; count < 6; count++) await call();
+    sent = [];
+    expect(await read([refused], {})).toEqual({ attempts: 2, isOk: true });
+  });
+
   test.each([0, -1, 1.5, NaN, Infinity, "2", null])("cannot be limited to %o", (maxAttempts) => {
     const create = (): unknown => client.q.services.fetch("api", { maxAttempts: maxAttempts as number });
     expect(create).toThrow("maxAttempts must be a whole number of at least 1; it is ");

@@ -2,7 +2,7 @@
  * The counterpart of pool-traffic.test.ts for `services.fetch`. Unless a test says otherwise, a phase has 600 requests in 30 seconds, half
  * of them writes, and callers give up after 5 seconds. `POOL_SEEDS=20` runs more seeds.
  *
- * These cases show what the rules gain. fleets.test.ts shows that they do no harm.
+ * These cases show what the rules gain. fleets.test.ts shows what they cost.
  */
 import { describe, expect, test } from "vitest";
 import type { ServiceFetchOptions, ServiceInfo } from "../../client/all.ts";
@@ -197,6 +197,19 @@ describe.each(SEEDS)("seed %i", (seed) => {
     expect(attempts).toBeLessThan(1.3 * requests);
     // The first instance to succeed gets more, until the others have been tested.
     for (const share of (await run({ seconds: 15 })).shares) expect(share).toBeGreaterThan(0.2);
+  });
+
+  test("if all reads take longer than attemptTimeout, few are copied", async () => {
+    const run = await warmedUp(FOUR, { attemptTimeout: "100ms" });
+    const { attempts, requests } = await run({ behave: () => ({ ms: 500 }), writes: 0, seconds: 15 });
+    expect(attempts).toBeLessThan(1.4 * requests);
+  });
+
+  test("few requests wait for an instance whose connections time out", async () => {
+    const run = await warmedUp(FOUR);
+    const phase = { ...atFirst({ result: "refused", ms: 3_000 }), perSecond: 10 };
+    await run({ ...phase, seconds: 2 });
+    expect((await run(phase)).slow).toBeLessThanOrEqual(4);
   });
 
   test("a read that needs 12 seconds takes 12 seconds", async () => {

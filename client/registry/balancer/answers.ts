@@ -25,7 +25,7 @@ export function failureRate(answers: readonly Answer[], furtherFailures = 0): Ra
 }
 
 /** The calls that have not succeeded. A status from 400 to 499 is no failure, but no success either. */
-export function errorRate(answers: readonly Answer[], furtherFailures = 0): Rate {
-  const { count, total } = failureRate(answers, furtherFailures);
+export function errorRate(answers: readonly Answer[]): Rate {
+  const { count, total } = failureRate(answers);
   return { count: count + answers.filter(({ isClientError }) => isClientError).length, total };
 }

@@ -13,8 +13,8 @@ const PAUSE_MS_MAX = 10_000;
 /** How many answers are remembered of the service, and of each instance. */
 const SERVICE_ANSWERS = 200;
 const OWN_ANSWERS = 64;
-/** For this long, failures count against an instance that has answered since. */
-const MEMORY_MS = 30_000;
+/** For this long after an instance that seemed unreachable has answered, that result counts as an ordinary failure. */
+const REACHED_MS = 30_000;
 
 /**
  * The status of a response, or why there was none. `refused`: there was no connection, and finding that out has cost nothing.
@@ -34,7 +34,6 @@ interface Trouble {
 
 /** The failures since the last answer. */
 interface Run {
-  readonly urls: Set<string>;
   readonly sinceMs: number;
   length: number;
   last: { readonly result: AttemptResult; readonly atMs: number };
@@ -46,7 +45,7 @@ export class Health {
   readonly #isZone: boolean;
   readonly #all: Answer[];
   readonly #own: Answer[] = [];
-  readonly #silence: Silence;
+  readonly #silence = new Silence();
   #run: Run | undefined;
   #sentMs = -Infinity;
   /** When it last got a request because nothing better was left. */
@@ -60,7 +59,6 @@ export class Health {
     this.#subject = subject;
     this.#all = all;
     this.#isZone = isZone;
-    this.#silence = new Silence(isZone);
   }
 
   /** Whether its last result was a failure. */
@@ -97,14 +95,14 @@ export class Health {
    * @param isRetry whether the request has failed at another instance. It is then no test, and another failure points to the request
    * @returns the function that records its result
    */
-  begin(host: Host, url: string, sentMs: number, isRetry: boolean): (result: AttemptResult, nowMs: number) => void {
+  begin(host: Host, sentMs: number, isRetry: boolean): (result: AttemptResult, nowMs: number) => void {
     if (!isRetry) this.#sentMs = sentMs;
-    const end = this.#silence.begin(url, sentMs);
+    const end = this.#silence.begin(sentMs);
     return (result, nowMs) => {
       const status = typeof result === "number" ? result : undefined;
       end(status, nowMs);
       if (status !== undefined && !isFailure(status)) this.#answered(host, status, nowMs);
-      else if (isFailure(result) && (!isRetry || result === "refused")) this.#failed(url, result, nowMs);
+      else if (isFailure(result) && !isRetry) this.#failed(result, nowMs);
     };
   }
 
@@ -118,12 +116,11 @@ export class Health {
     this.#isLogged = false;
   }
 
-  #failed(url: string, result: AttemptResult, nowMs: number): void {
+  #failed(result: AttemptResult, nowMs: number): void {
     const last = { result, atMs: nowMs };
-    const run = (this.#run ??= { urls: new Set(), sinceMs: nowMs, length: 0, last });
+    const run = (this.#run ??= { sinceMs: nowMs, length: 0, last });
     run.last = last;
-    // One instance must not make its zone seem broken.
-    run.length = this.#isZone ? run.urls.add(url).size : run.length + 1;
+    run.length++;
   }
 
   #silent(nowMs: number): Trouble | undefined {
@@ -139,13 +136,11 @@ export class Health {
     const isRun = isUnlikelyRun(length, failureRate(this.#all));
     if (this.#isZone) return isRun ? { reason, sinceMs } : undefined;
     if (result === "refused") return { reason, sinceMs, pauseMs: PAUSE_MS_MIN };
-    if (result === "unreachable" && nowMs - this.#reachedMs >= MEMORY_MS) return { reason, sinceMs, pauseMs: PAUSE_MS_MAX };
+    if (result === "unreachable" && nowMs - this.#reachedMs >= REACHED_MS) return { reason, sinceMs, pauseMs: PAUSE_MS_MAX };
     if (isRun) return { reason, sinceMs };
-    const recent = this.#own.filter(({ atMs }) => nowMs - atMs < MEMORY_MS);
-    const first = recent.find(({ failures }) => failures > 0);
+    const first = this.#own.find(({ failures }) => failures > 0);
     if (first === undefined) return undefined;
-    // The others may answer the same requests with 4xx, which is no better.
-    const isOutlier = [failureRate, errorRate].every((rateOf) => isClearlyHigher(rateOf(recent, length), rateOf(this.#others)));
+    const isOutlier = isClearlyHigher(failureRate(this.#own, length), failureRate(this.#others));
     return isOutlier ? { reason, sinceMs: first.atMs } : undefined;
   }
 
