@@ -116,7 +116,6 @@ export type ErrorReason =
   | "tooManyLeases"
   | "tooManyOps"
   | "tooManyRequests"
-  | "tooManySubrequests"
   | "tooManyUsers"
   | "tooManyWatches"
   | "unauthenticated"

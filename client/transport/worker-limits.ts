@@ -18,7 +18,7 @@ export function withSubrequestLimit(error: unknown): unknown {
     "this invocation of the Worker has used up its subrequests, so the request was not sent: " +
     "do less in one invocation, or raise the limit (50 on the free plan)";
   warnOnce(message, "subrequests"); // for releases and background work, which throw nothing
-  return new QuorateError("resourceExhausted", "tooManySubrequests", message, {}, { cause: error });
+  return new QuorateError("resourceExhausted", "tooManyRequests", message, { limit: "subrequests" }, { cause: error });
 }
 
 /** The error of a request that has timed out. A Worker may never have sent it. */

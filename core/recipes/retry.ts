@@ -53,7 +53,7 @@ const REQUEST_COUNT = /* @__PURE__ */ Symbol.for("quorate.requestCount");
 
 /** Whether an error is transient, so that a retry may succeed. */
 export function isTransient(error: unknown): boolean {
-  return isQuorateError(error) && TRANSIENT.has(error.reason);
+  return isQuorateError(error) && TRANSIENT.has(error.reason) && !isOutOfSubrequests(error);
 }
 
 /** Whether a call has failed because the store is unavailable, also if that has ended its wait. An app would respond with status 503. */
@@ -63,7 +63,7 @@ export function isUnavailable(error: unknown): boolean {
 
 /** Whether a Worker has refused to send a request, as it will all later ones of its invocation. That says nothing about the store. */
 export function isOutOfSubrequests(error: unknown): boolean {
-  return isReason(error, "tooManySubrequests");
+  return isReason(error, "tooManyRequests") && error.details["limit"] === "subrequests";
 }
 
 /** Adds the store's address and the cause of its silence to the error of a timeout. */

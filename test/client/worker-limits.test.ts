@@ -6,6 +6,7 @@ import { IDS, type Id } from "../helpers/lab-cluster.ts";
 import { threeMembers, urlOf } from "./three-members.ts";
 
 const REFUSAL = "Too many subrequests by single Worker invocation.";
+const OUT_OF_SUBREQUESTS = { reason: "tooManyRequests", details: { limit: "subrequests" } };
 const BALANCER = "http://balancer.test";
 
 let lab: Awaited<ReturnType<typeof threeMembers>>;
@@ -138,7 +139,7 @@ describe("without subrequests", () => {
     subrequestsMax = 0;
     const q = connect(IDS.map(urlOf));
     const error = await failure(q.kv.put("a", "1"));
-    expect(error).toMatchObject({ reason: "tooManySubrequests", message: expect.stringContaining("free plan") });
+    expect(error).toMatchObject({ ...OUT_OF_SUBREQUESTS, message: expect.stringContaining("free plan") });
     expect([sent.length, isUnknown(error), isUnavailable(error), q.host.connection?.failure]).toEqual([1, false, false, undefined]);
   });
 
@@ -146,7 +147,7 @@ describe("without subrequests", () => {
     subrequestsMax = 1;
     lab.networks[lab.leader].fault = () => "loseReply";
     const error = await failure(connect([lab.leader, lab.follower].map(urlOf)).kv.put("a", "1"));
-    expect([error, isUnknown(error)]).toMatchObject([{ reason: "tooManySubrequests" }, true]);
+    expect([error, isUnknown(error)]).toMatchObject([OUT_OF_SUBREQUESTS, true]);
   });
 
   test("the same error from an object that has received the request is a lost connection", async () => {
@@ -156,7 +157,7 @@ describe("without subrequests", () => {
 
   test("a token function's error is reported in the same way", async () => {
     const q = connectAll({ url: BALANCER, fetch: limitedFetch, token: () => Promise.reject(new Error(REFUSAL)) });
-    await expect(q.kv.get("a")).rejects.toMatchObject({ reason: "tooManySubrequests" });
+    await expect(q.kv.get("a")).rejects.toMatchObject(OUT_OF_SUBREQUESTS);
   });
 
   test("a wait at a store without heartbeats outlasts its refused probes", async () => {

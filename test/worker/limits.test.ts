@@ -75,7 +75,7 @@ describe.skipIf(workerd === undefined)("one invocation (skipped where workerd is
 
     test.each(["endless reads", "a watch without subrequests"])("the first refused request ends %s", async (program) => {
       const { error, subrequests } = await run(program, 1, "free");
-      expect(error).toMatch(/^tooManySubrequests: /);
+      expect(error).toMatch(/^tooManyRequests: .* used up its subrequests/);
       expect(subrequests).toBe(program === "endless reads" ? (store() ? 51 : 1_001) : 1_051);
     });
   });
