@@ -3,7 +3,16 @@
  * loads on demand, and the worker that all tabs share.
  */
 import { basename, join } from "node:path";
-import { type BuildOptions, build } from "esbuild";
+import { type BuildOptions, type Plugin, build } from "esbuild";
+
+/** A browser always uses `fetch`, so the client's transport over `node:http` would only make the first view larger. */
+const WITHOUT_NODE_TRANSPORT: Plugin = {
+  name: "without-node-transport",
+  setup: (bundler) =>
+    bundler.onLoad({ filter: /transport.node.store-fetch\.ts$/ }, () => ({
+      contents: "export const storeFetch = (url, init) => fetch(url, init);",
+    })),
+};
 
 /** @returns the files by name, served as `/console/NAME`. The page names the others relative to `/console/` */
 export async function buildConsole(): Promise<ReadonlyMap<string, Uint8Array>> {
@@ -42,6 +51,7 @@ async function built(names: readonly string[], options: BuildOptions): Promise<R
     minify: true,
     target: "es2022",
     platform: "browser",
+    plugins: [WITHOUT_NODE_TRANSPORT],
     legalComments: "none",
     entryNames: "assets/[name]-[hash]",
     outdir: "/",
