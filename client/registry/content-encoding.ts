@@ -23,7 +23,10 @@ export function withDecodedHeaders(response: Response, sent: Headers): Response 
 export function wasDecoded({ url, headers }: Response, sent: Headers): boolean {
   const encoding = headers.get("content-encoding");
   // A response without a URL comes straight from a handler, so nothing has decoded it.
-  return encoding !== null && url !== "" && decodedEncodings(sent).includes(encoding.toLowerCase());
+  if (encoding === null || url === "") return false;
+  // Only Node undoes a list of encodings.
+  const names = isNode() ? encoding.split(",") : [encoding];
+  return names.every((name) => decodedEncodings(sent).includes(name.trim().toLowerCase()));
 }
 
 /** Makes the headers of a compressed response fit its decompressed body. A strong ETag would promise the same bytes. */

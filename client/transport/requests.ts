@@ -15,7 +15,7 @@ import type { CallResponse, ProcessBatches, StoreResponse } from "./process-batc
 import { acrossRequests, isWorker } from "./request-context.ts";
 import type { Sender } from "./retried-call.ts";
 import { sendOnce } from "./send-once.ts";
-import { connectInBackground } from "./slow-connections.ts";
+import { connectInBackground, noteAttempt } from "./slow-connections.ts";
 import type { StoreClock } from "./store-clock.ts";
 import type { TokenSource } from "./token-source.ts";
 import { uncached } from "./uncached.ts";
@@ -116,6 +116,7 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
   };
 
   const exchange: Sender["exchange"] = async (endpoint, call, used, signal, onHeartbeat) => {
+    noteAttempt(endpoint, signal);
     let response: CallResponse;
     try {
       response = await send(transmitFor(call, onHeartbeat), endpoint, call, used, signal);

@@ -10,20 +10,32 @@ import { isWorker } from "./request-context.ts";
 
 /** The longest that `fetch` waits for a connection on Node. */
 const CONNECT_MS = 10_000;
+/** A probe keeps the process alive, so it ends when no attempt has been made for this long. */
+const UNUSED_MS = 1_000;
 
-/** The endpoints with such a probe in progress, and when it ends at the latest, on the monotonic clock. */
-const probedUntilMs = /* @__PURE__ */ new WeakMap<Endpoint, number>();
+/** The endpoints with a probe in progress. Each has the signal of its newest attempt, which fires when that attempt is over. */
+const newestAttempts = /* @__PURE__ */ new WeakMap<Endpoint, AbortSignal | undefined>();
+
+/** Call it at the start of each attempt. */
+export function noteAttempt(endpoint: Endpoint, signal: AbortSignal): void {
+  if (newestAttempts.has(endpoint)) newestAttempts.set(endpoint, signal);
+}
 
 /** Call it when a request of the runtime's own `fetch` has timed out. */
 export function connectInBackground(host: Host, endpoint: Endpoint, probe: (signal: AbortSignal) => Promise<unknown>): void {
   // A Worker keeps no connections of its own, and each probe would use up a subrequest.
-  if (isWorker() || mayBypassFetch()) return;
-  const nowMs = host.monotonicMs();
-  if (nowMs < (probedUntilMs.get(endpoint) ?? -Infinity)) return;
-  probedUntilMs.set(endpoint, nowMs + CONNECT_MS);
-  const probed = within(host, [], CONNECT_MS, probe).then(
-    () => void probedUntilMs.delete(endpoint),
-    () => {}, // the calls report the outage
-  );
-  host.background(probed);
+  if (isWorker() || mayBypassFetch() || newestAttempts.has(endpoint)) return;
+  newestAttempts.set(endpoint, undefined);
+  const probed = within(host, [], CONNECT_MS, (over) => Promise.race([probe(over), untilUnused(host, endpoint, over)]));
+  const forget = (): void => void newestAttempts.delete(endpoint);
+  host.background(probed.then(forget, forget)); // the calls report an outage
+}
+
+async function untilUnused(host: Host, endpoint: Endpoint, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    const before = newestAttempts.get(endpoint);
+    const wasIdle = before === undefined || before.aborted;
+    await host.sleep(UNUSED_MS, signal);
+    if (wasIdle && newestAttempts.get(endpoint) === before) return;
+  }
 }

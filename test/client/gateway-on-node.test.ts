@@ -131,6 +131,13 @@ test.each([
   expect([response.headers.get("etag"), await response.text()]).toEqual(['"1"', JSON_TEXT]);
 });
 
+test("a response that fetch has decompressed twice loses its encodings and its length", async () => {
+  const body = brotliCompressSync(GZIPPED);
+  const headers = { "content-encoding": "gzip, br", "content-length": body.length };
+  const response = await forward((_, sent) => sent.writeHead(200, headers).end(body), { cache: "reload" });
+  expect([...Object.keys(headers).map((name) => response.headers.get(name)), await response.text()]).toEqual([null, null, JSON_TEXT]);
+});
+
 test("without the option compressed, middleware can read and replace a compressed response", async () => {
   const headers = { "content-type": "application/json", "content-encoding": "gzip", etag: '"1"' };
   const instance: RequestListener = (_, sent) => sent.writeHead(200, headers).end(GZIPPED);

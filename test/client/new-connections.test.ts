@@ -1,10 +1,12 @@
 /** How the transport over `node:http` opens connections. test/runtimes/slow-connections.test.ts has the effect on calls. */
+import { spawn } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import dns, { type LookupAddress } from "node:dns";
+import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import type { Socket } from "node:net";
+import { type Socket, connect } from "node:net";
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { storeFetch } from "../../client/transport/node/store-fetch.ts";
 import { serveForTest } from "../helpers/http-server.ts";
 
@@ -51,7 +53,7 @@ test("a connection whose request has timed out is kept for the next", async () =
   const { url, lookups } = await behindSlowResolver();
   await giveUp(url, TIMEOUT);
   lookups[0]!();
-  await new Promise((resolve) => sockets[0]!.once("connect", resolve));
+  await once(sockets[0]!, "connect");
   expect([await (await storeFetch(url, {})).text(), lookups.length]).toEqual(["answer", 1]);
 });
 
@@ -68,6 +70,20 @@ test("only the oldest eight go on opening, and none of a request that was cancel
   await giveUp(url, new Error("canceled"));
   for (let count = 0; count < 10; count++) await giveUp(url, TIMEOUT);
   expect(sockets.map(({ destroyed }) => (destroyed ? "x" : "o")).join("")).toBe("xooooooooxx");
+});
+
+// Node does not exit during a TCP handshake. The system ignores those for which the queue of a server has no room.
+test.skipIf(process.platform !== "linux")("an abandoned connection whose handshake hangs is closed before its own timeout", async () => {
+  const listen = `const server = require("node:net").createServer().listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+    require("node:fs").writeSync(1, String(server.address().port));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120_000);
+  });`;
+  const frozen = spawn(process.execPath, ["-e", listen]);
+  onTestFinished(() => void frozen.kill("SIGKILL"));
+  const port = Number(await once(frozen.stdout, "data"));
+  for (let queued = 0; queued < 2; queued++) await once(connect(port, "127.0.0.1"), "connect");
+  await giveUp(`http://127.0.0.1:${port}`, TIMEOUT);
+  await expect(once(sockets.at(-1)!, "close")).resolves.toEqual([false]);
 });
 
 // In a process that computes between the iterations, each of them counts against the request's timeout.

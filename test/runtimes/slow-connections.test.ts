@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { Authority } from "../helpers/authority.ts";
 import { serveForTest } from "../helpers/http-server.ts";
-import { RUNTIME_NAMES, runtime } from "../helpers/runtimes.ts";
+import { RUNTIME_NAMES, type RuntimeName, runtime } from "../helpers/runtimes.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
@@ -16,14 +16,14 @@ const ATTEMPT_MS = 300;
 const authority = new Authority(tempDir("slow-connections"));
 const { cert, key } = authority.issue("server");
 
-/** Starts a server whose TLS handshakes last longer than two attempts. @returns its URL */
-async function startDistantServer(): Promise<string> {
+/** Starts a server whose TLS handshakes last this long. @returns its URL */
+async function startDistantServer(handshakeMs: number): Promise<string> {
   const server = await serveForTest((_, response) => response.end('{"revision":1}'), { cert: readFileSync(cert), key: readFileSync(key) });
   const sockets: Socket[] = [];
   const proxy = createServer((near) => {
     const far = connect(Number(new URL(server.url).port), "127.0.0.1");
     for (const socket of [near, far]) sockets.push(socket.on("error", () => {})); // clients give up
-    setTimeout(() => near.pipe(far).pipe(near), 2.5 * ATTEMPT_MS);
+    setTimeout(() => near.pipe(far).pipe(near), handshakeMs).unref();
   });
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => {
@@ -33,12 +33,21 @@ async function startDistantServer(): Promise<string> {
   return `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
 }
 
+/** @returns what the program has printed */
+async function runCaller(name: RuntimeName, url: string, callsMax: number): Promise<string> {
+  const { command, args } = runtime(name)!;
+  const program = [join(import.meta.dirname, "slow-connections/caller.ts"), url, String(ATTEMPT_MS), String(callsMax)];
+  const env = { ...process.env, NODE_EXTRA_CA_CERTS: authority.cert, DENO_CERT: authority.cert };
+  return (await promisify(execFile)(command, [...args, ...program], { env, timeout: WAIT_TIMEOUT_MS })).stdout;
+}
+
 for (const name of RUNTIME_NAMES) {
   test.skipIf(runtime(name) === undefined)(`on ${name}, a later call succeeds (skipped without it)`, async () => {
-    const { command, args } = runtime(name)!;
-    const program = [join(import.meta.dirname, "slow-connections/caller.ts"), await startDistantServer(), String(ATTEMPT_MS)];
-    const env = { ...process.env, NODE_EXTRA_CA_CERTS: authority.cert, DENO_CERT: authority.cert };
-    const { stdout } = await promisify(execFile)(command, [...args, ...program], { env, timeout: WAIT_TIMEOUT_MS });
+    const stdout = await runCaller(name, await startDistantServer(2.5 * ATTEMPT_MS), Infinity);
     expect(stdout).toMatch(/^(timeout\n)+ok\n$/);
+  });
+
+  test.skipIf(runtime(name) === undefined)(`on ${name}, a program that gives up does not wait to exit (skipped without it)`, async () => {
+    expect(await runCaller(name, await startDistantServer(WAIT_TIMEOUT_MS), 1)).toBe("timeout\n");
   });
 }

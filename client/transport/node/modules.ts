@@ -6,6 +6,7 @@ export type WriteDone = (error?: (Error & { readonly code?: string }) | null) =>
 export interface Socket {
   readonly writable: boolean;
   readonly readableEnded: boolean;
+  readonly connecting: boolean;
   readonly destroyed: boolean;
   readonly errored: Error | null;
   _httpMessage: unknown;

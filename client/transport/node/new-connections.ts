@@ -6,11 +6,16 @@ import { isTimeout } from "../../../core/recipes/scope.ts";
 import { whenAborted } from "../../../core/recipes/when-aborted.ts";
 import { keepUnused } from "./kept-connections.ts";
 import type { Socket } from "./modules.ts";
-import { openSocket } from "./open-socket.ts";
+import { backgroundTimer, openSocket } from "./open-socket.ts";
 import { outsideRequests } from "./outside-requests.ts";
 
 /** How many connections to one origin may go on opening without a request. A host that is down must not use up the file descriptors. */
 const ABANDONED_MAX = 8;
+/**
+ * How long an abandoned connection may spend in the TCP handshake, during which Node cannot let the process exit. The handshake is one
+ * round trip, so a longer one has lost a packet, and a new connection would be as quick.
+ */
+const HANDSHAKE_MS = 1_000;
 
 interface Waiter {
   readonly resolve: (socket: Socket) => void;
@@ -21,6 +26,8 @@ interface Opening {
   readonly socket: Socket;
   /** undefined if the request that has started it no longer needs it. */
   waiter: Waiter | undefined;
+  /** Whether `HANDSHAKE_MS` have passed since the name was resolved. */
+  isHandshakeDue: boolean;
 }
 
 /** By origin, oldest first. */
@@ -39,7 +46,13 @@ export async function newConnection(origin: string, signal: AbortSignal | undefi
 }
 
 function startOpening(origin: string): Opening {
-  const opening: Opening = { socket: openSocket(origin, (error) => finish(origin, opening, error)), waiter: undefined };
+  const socket = openSocket(origin, (error) => finish(origin, opening, error));
+  const opening: Opening = { socket, waiter: undefined, isHandshakeDue: false };
+  const onDue = (): void => {
+    opening.isHandshakeDue = true;
+    if (opening.waiter === undefined && socket.connecting) socket.destroy();
+  };
+  socket.once("connectionAttempt", () => backgroundTimer(HANDSHAKE_MS, onDue));
   openings.set(origin, (openings.get(origin) ?? new Set<Opening>()).add(opening));
   return opening;
 }
@@ -49,18 +62,25 @@ function finish(origin: string, opening: Opening, cause: Error | undefined): voi
   others.delete(opening);
   if (others.size === 0) openings.delete(origin);
   if (cause !== undefined) return takeWaiter(opening)?.reject(new TypeError("fetch failed", { cause }));
-  const waiter = takeWaiter(opening) ?? takeWaiter([...others].find((other) => other.waiter !== undefined));
-  if (waiter === undefined) keepUnused(origin, opening.socket);
-  else waiter.resolve(opening.socket);
+  const served = opening.waiter === undefined ? [...others].find((other) => other.waiter !== undefined) : opening;
+  if (served === undefined) return keepUnused(origin, opening.socket);
+  opening.socket.ref();
+  takeWaiter(served)!.resolve(opening.socket);
+  if (served !== opening) continueInBackground(served);
 }
 
 function abandon(origin: string, opening: Opening, reason: unknown): void {
   const waiter = takeWaiter(opening);
   if (waiter === undefined) return;
   waiter.reject(reason);
-  // A connection that is being opened keeps the process alive, so a request that was merely canceled leaves none.
   const mayFinish = isTimeout(reason) && abandonedCount(origin) <= ABANDONED_MAX;
-  if (!mayFinish) opening.socket.destroy();
+  if (mayFinish) continueInBackground(opening);
+  else opening.socket.destroy();
+}
+
+function continueInBackground({ socket, isHandshakeDue }: Opening): void {
+  if (isHandshakeDue && socket.connecting) socket.destroy();
+  else socket.unref();
 }
 
 function abandonedCount(origin: string): number {
@@ -69,8 +89,8 @@ function abandonedCount(origin: string): number {
   return count;
 }
 
-function takeWaiter(opening: Opening | undefined): Waiter | undefined {
-  const waiter = opening?.waiter;
-  if (opening !== undefined) opening.waiter = undefined;
+function takeWaiter(opening: Opening): Waiter | undefined {
+  const { waiter } = opening;
+  opening.waiter = undefined;
   return waiter;
 }

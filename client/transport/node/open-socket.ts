@@ -12,6 +12,13 @@ const sessions = /* @__PURE__ */ new Map<string, Uint8Array>();
 /** An error with the code that `fetch` has for this timeout: see never-sent.ts. */
 export const errTimeout = (code: string, what: string): Error => Object.assign(new Error(`timeout: ${what}`), { code });
 
+/** Like `setTimeout`, but it does not keep the process alive. */
+export function backgroundTimer(ms: number, task: () => void): ReturnType<typeof setTimeout> {
+  const timer = setTimeout(task, ms);
+  (timer as unknown as { unref?(): void }).unref?.(); // a fake timer may be a number
+  return timer;
+}
+
 /**
  * Starts to open a connection. Write nothing before it is open, or a failed handshake is reported as a failed write.
  * @param done is called once: without an argument if the socket is open, and with the cause if it has closed instead
@@ -27,7 +34,8 @@ export function openSocket(origin: string, done: (error?: Error) => void): Socke
   socket.on("error", () => {});
   readAfterFailedWrite(socket);
 
-  const timer = setTimeout(() => socket.destroy(errTimeout("UND_ERR_CONNECT_TIMEOUT", `no connection to ${url.host}`)), CONNECT_MS);
+  const timeOut = (): void => socket.destroy(errTimeout("UND_ERR_CONNECT_TIMEOUT", `no connection to ${url.host}`));
+  const timer = backgroundTimer(CONNECT_MS, timeOut);
   const settle = (error?: Error): void => {
     clearTimeout(timer);
     socket.off("close", fail);
