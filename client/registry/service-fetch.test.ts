@@ -154,6 +154,13 @@ describe("the attempts of one read", () => {
     expect(await read([refused], {})).toEqual({ attempts: 2, isOk: true });
   });
 
+  test("end at once if a Worker has used up its subrequests, with an error that says so", async () => {
+    const usedUp: Answer = () => Promise.reject(new Error("Too many subrequests."));
+    answers = Object.fromEntries(IDS.map((id) => [id, usedUp]));
+    await expect(call("GET", {})).rejects.toMatchObject({ details: { limit: "subrequests" } });
+    expect(sent).toHaveLength(1);
+  });
+
   test.each([0, -1, 1.5, NaN, Infinity, "2", null])("cannot be limited to %o", (maxAttempts) => {
     const create = (): unknown => client.q.services.fetch("api", { maxAttempts: maxAttempts as number });
     expect(create).toThrow("maxAttempts must be a whole number of at least 1; it is ");

@@ -2,6 +2,7 @@
 import type { ClientHost } from "../host.ts";
 import { isRedirect } from "../transport/redirects.ts";
 import { sendOnce } from "../transport/send-once.ts";
+import { withSubrequestLimit } from "../transport/worker-limits.ts";
 import type { DeliveryOptions } from "./balancer/delivery.ts";
 import type { Targets } from "./balancer/targets.ts";
 import { withDecodedHeaders } from "./content-encoding.ts";
@@ -38,7 +39,7 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
       throw new TypeError("fetch failed", { cause: new Error("unexpected redirect") });
     } catch (error) {
       request.upload?.stopAttempt(error);
-      throw request.upload?.failure?.error ?? error;
+      throw request.upload?.failure?.error ?? withSubrequestLimit(error);
     }
   };
 }

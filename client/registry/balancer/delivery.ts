@@ -4,6 +4,7 @@
  */
 import type { Host } from "../../../core/recipes/client-port.ts";
 import { gatewayFailure, isOriginUnreachable } from "../../../core/recipes/push/response.ts";
+import { isOutOfSubrequests } from "../../../core/recipes/retry.ts";
 import { within } from "../../../core/recipes/scope.ts";
 import { neverSent } from "../../transport/never-sent.ts";
 import type { Upload } from "../upload.ts";
@@ -181,6 +182,11 @@ export class Delivery {
       // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
       return { kind: isRead ? "repeatable" : "failed", response };
     } catch (error) {
+      // A Worker would refuse every further attempt too, which says nothing about the instances.
+      if (isOutOfSubrequests(error)) {
+        record("abandoned");
+        return { kind: "failed", error };
+      }
       record(signal?.aborted ? "abandoned" : resultOf(error, host.monotonicMs() - sentMs));
       const hasWholeBody = upload?.isReplayable ?? true;
       return { kind: isRead || (neverSent(error) && hasWholeBody) ? "repeatable" : "failed", error };
