@@ -84,7 +84,8 @@ describe.each(SIDES)("etcd3 (npm) on %s", { concurrent: true }, (side) => {
     const keys = Array.from({ length: 10 }, (_, at) => `instances/${at}`);
     await Promise.all(keys.map((key) => client.put(key).value("")));
     await Promise.all(keys.map((key) => client.delete().key(key)));
-    await expect.poll(() => counts).toEqual(Array<number>(20).fill(1));
+    await expect.poll(() => counts.reduce((sum, count) => sum + count, 0)).toBe(20);
+    expect(counts).toEqual(Array<number>(20).fill(1));
     await watcher.cancel();
   });
 
