@@ -7,6 +7,7 @@ import { closeUnusedSince, hasKept, keepAfter, takeKept, untilPolled } from "./k
 import { type ClientRequest, type IncomingMessage, type Socket, builtIn } from "./modules.ts";
 import { newConnection } from "./new-connections.ts";
 import { errTimeout } from "./open-socket.ts";
+import { outsideRequests } from "./outside-requests.ts";
 import { ReceivedBody } from "./received-body.ts";
 
 const SILENCE_MS = 300_000;
@@ -50,7 +51,8 @@ function exchangeOn(socket: Socket, url: URL, outgoing: Outgoing): Promise<Recei
   const { body, signal } = outgoing;
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted();
-    const request = requestOn(socket, url, outgoing);
+    // On Node 24.3, a pooled HTTP parser retains the context in which it was last used.
+    const request = outsideRequests(requestOn, socket, url, outgoing);
     let received: ReceivedBody | undefined;
     /** Once the request is over, the connection may belong to another. */
     let isOver = false;
