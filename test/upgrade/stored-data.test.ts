@@ -1,12 +1,24 @@
 /** This build opens the data of the releases before the newest (fixtures/generate.ts), and its own. Needs no Git history. */
-import { cpSync } from "node:fs";
-import { beforeAll, describe } from "vitest";
+import { cpSync, globSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { beforeAll, describe, expect, test } from "vitest";
 import { OLDER_RELEASES } from "../helpers/release.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { testFixture, unpackFixture } from "./fixtures/checks.ts";
 import { writeFixture } from "./fixtures/write-fixture.ts";
+
+function countWakeUps(file: string): number {
+  const database = new DatabaseSync(file);
+  try {
+    const hasTable = database.prepare("SELECT name FROM sqlite_master WHERE name = 'wake_ups'").get() !== undefined;
+    return hasTable ? database.prepare("SELECT name FROM wake_ups").all().length : 0;
+  } finally {
+    database.close();
+  }
+}
 
 describe.each(OLDER_RELEASES)("data of release %s", (commit) => {
   testFixture(() => unpackFixture(commit));
@@ -17,6 +29,13 @@ describe.skipIf(workerd === undefined)("data of this build (needs workerd)", () 
   let written: string;
   beforeAll(async () => {
     written = await writeFixture(PROJECT_ROOT, () => true);
+  });
+  // No request reads it, but the schedules of the examples make the Worker store one.
+  test("has an example of the directory's wake-ups", () => {
+    const copy = tempDir("fixture");
+    cpSync(written, copy, { recursive: true });
+    const counts = globSync("**/*QuorateDirectory/*.sqlite", { cwd: copy }).map((file) => countWakeUps(join(copy, file)));
+    expect(Math.max(...counts)).toBeGreaterThan(0);
   });
   testFixture(() => {
     const directory = tempDir("fixture");
