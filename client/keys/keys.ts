@@ -16,7 +16,7 @@ import { operationStore } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { acknowledgeWith } from "../operations/acknowledge-with.ts";
-import { type Guard, type TypedKey, ttlSecondsOf } from "./txn.ts";
+import { type Guard, type TypedKey, leaseIdOf, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "../wire/wire.ts";
 import { type Decoded, decodeValue, keySource, logBadValue, tryDecode, withValue } from "./decode.ts";
@@ -160,7 +160,7 @@ export class Keys<T, In = T> {
 
   async #putBytes(key: string, encoded: Bytes, options: PutOptions): Promise<number> {
     const { ttl, lease } = options;
-    let id = typeof lease === "object" ? lease.id : lease;
+    let id = leaseIdOf(lease);
     const seconds = ttlSecondsOf(ttl, id);
     if (seconds !== undefined) {
       const name = encodeURIComponent(utf8Decode(this.#one(key).key));

@@ -360,7 +360,7 @@ function keyOf(key: AnyKey): Bytes {
 }
 
 /** Converts the `lease` of a put. @throws QuorateError `badField` for another object, which must not pass as no lease */
-function leaseIdOf(lease: TxnPutOptions["lease"]): LeaseId | undefined {
+export function leaseIdOf(lease: TxnPutOptions["lease"]): LeaseId | undefined {
   if (typeof lease !== "object" || lease === null) return lease;
   if (lease.id === undefined) throw errBadField("lease", "lease must be a session or the ID of a lease, such as hold.session");
   return lease.id;

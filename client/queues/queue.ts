@@ -348,6 +348,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
 
   /** Replaces the settings of the queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
   configure(settings: Partial<QueueSettings>): Promise<QueueSettings> {
+    warnUnknown(this.#context.host, "queue.configure", settings, ["maxLength", "maxDeliveries", "fair"]);
     return setQueue(this.#context, this.#name, settings);
   }
 

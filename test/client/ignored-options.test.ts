@@ -9,7 +9,7 @@ import { startTestStore } from "../helpers/deployed-test-store.ts";
 let store: TestStore;
 let q: FullClient;
 beforeAll(async () => {
-  store = await startTestStore();
+  store = await startTestStore({ allow: ["queues:c:manage"] });
   ({ q } = store.client());
 });
 afterAll(() => store[Symbol.asyncDispose]());
@@ -40,6 +40,7 @@ test.each<[string, string, (options: object) => unknown]>([
   ["txn.put", "ifRevision", (options) => q.txn().put("a", "", options)],
   ["txn.append", "ttl", (options) => q.txn().append("a", "", options)],
   ["queue", "maxDeliveries", (options) => q.queue("c", options)],
+  ["queue.configure", "maxLenght", (options) => q.queue("c").configure(options)],
   ["take", "limit", (options) => q.queue("c").take(options)],
   ["consume", "batch", (options) => q.queue("c").consume(async () => {}, { ...options, signal: AbortSignal.abort() })],
   ["drain", "max", (options) => q.queue("c").drain(String, options)],
@@ -61,4 +62,10 @@ test("known and undefined options cause no warning", async () => {
   const options = { delay: "1m", priority: 1, group: "g", itemName: "i", idempotencyKey: "k", signal, other: undefined };
   await store.run(q.queue("b").put("", options));
   expect(warn).not.toHaveBeenCalled();
+});
+
+test("a put refuses a lease that is no session, instead of writing a key that never expires", async () => {
+  const unawaited = q.session();
+  await expect(q.kv.put("temporary", "", { lease: unawaited as never })).rejects.toThrow("lease must be a session");
+  await (await unawaited)[Symbol.asyncDispose]();
 });
