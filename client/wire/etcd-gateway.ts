@@ -184,6 +184,8 @@ function parsed(body: string): ErrorMessage | undefined {
 function errorIn({ code, grpc_code, message = "" }: ErrorMessage): QuorateError {
   // When etcd rejects a watch, the reason follows a prefix from gRPC.
   const known = KNOWN.map((make) => make()).find((error) => message.endsWith(error.message));
+  // A stalled member puts the cause first.
+  if (known?.reason === "noLeader") return new QuorateError(known.code, known.reason, message);
   if (known !== undefined) return known;
   if (message.startsWith(TIMED_OUT)) return errTimeout();
   const named = Object.entries(CODES).find(([, number]) => number === (code ?? grpc_code))?.[0] as ErrorCode | undefined;

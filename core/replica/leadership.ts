@@ -48,11 +48,12 @@ const FIRST_LEADER_MS = 30_000;
 const LISTENERS_PER_TICK = 1_000;
 
 /**
- * The refusal of a stalled member. It has the reason `noLeader`, after which clients of every release try another member.
+ * The refusal of a stalled member. It has the reason `noLeader`, after which clients of every release try another member. etcd's
+ * JSON gateway carries no reason, so there they recognize it by the end of the message.
  * @param details `isUnsent` if it refuses a write, which then certainly has no effect
  */
 export function errStalled(details: { readonly isUnsent?: true } = {}): QuorateError {
-  const message = "this member cannot apply writes because of its disk or memory: use another member";
+  const message = `this member cannot apply writes because of its disk or memory, so use another member: ${errNoLeader().message}`;
   return new QuorateError("unavailable", "noLeader", message, details);
 }
 

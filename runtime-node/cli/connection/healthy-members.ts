@@ -4,6 +4,7 @@
  */
 import type { Fetch } from "../../../client/transport/http-store.ts";
 import { errNotForLearner } from "../../../core/errors.ts";
+import { errStalled } from "../../../core/replica/leadership.ts";
 
 const STATUS = "/v3/maintenance/status";
 
@@ -43,8 +44,9 @@ export function fetchFromHealthy(fetch: Fetch, urls: readonly string[], waitMs: 
     }
     const reply = await fetch(url, init);
     if (reply.status !== 503) return reply;
-    // A probe cannot recognize a learner, because with authentication its request is refused.
+    // A probe cannot recognize a learner or a stalled member, because with authentication its request is refused.
     const text = await reply.text();
+    if (text.includes(errStalled().message)) well.delete(member);
     if (!text.includes(errNotForLearner().message)) return Object.assign(reply, { text: () => Promise.resolve(text) });
     well.delete(member);
     throw unreachable("it is a learner");
