@@ -1036,6 +1036,15 @@ describe("a shortage on some members", () => {
     await cluster.put(b, "k");
   });
 
+  test("the leader learns of a second full disk at once, before large writes can use up its reserve", async () => {
+    cluster.storages.get(c)!.stopWrites("full");
+    await cluster.run(3 * TICK_MS); // b has just asked c, and would not call anyone for almost a second
+    setReserve(b, "low");
+    await cluster.run(2 * TICK_MS);
+    await expect(cluster.put(leader, "k")).rejects.toMatchObject({ reason: "noSpace" });
+    await cluster.during(cluster.replica(leader).propose({ kind: "delete", ...oneKey(ascii("first")), prevKv: false }));
+  });
+
   test("two followers without memory keep applying, and raise the alarm", async () => {
     for (const id of [b, c]) lowerQuota(id, 1.1);
     await cluster.run(4_000);

@@ -1,7 +1,7 @@
 /**
  * Tracks which members are short of disk space or memory, so that the shortage of a minority stops no writes.
  *
- * A member with a shortage tells all voters once a second, and learns their state from the responses. They keep asking it until it has room
+ * A member with a shortage tells all voters at once and then every second, and learns their state from the responses. They keep asking it until it has room
  * again. Without a shortage, nothing is sent. None of this is replicated, and it changes only what is proposed and who leads.
  */
 import { isQuorateError } from "../errors.ts";
@@ -41,6 +41,8 @@ export class Shortages {
   readonly #peers = new Map<NodeId, Peer>();
   readonly #calling = new Set<NodeId>();
   #calledAtMs = -Infinity;
+  /** What this member lacked at the last tick. */
+  #shortOf = "";
 
   constructor(options: ShortagesOptions) {
     this.#options = options;
@@ -92,11 +94,14 @@ export class Shortages {
 
   /** @param isShort whether this member has a shortage */
   tick(nowMs: number, isShort: boolean): void {
+    const shortOfBefore = this.#shortOf;
+    this.#shortOf = isShort ? this.#options.ownReport().shortOf.join() : "";
     if (!isShort && this.#peers.size === 0) return;
     const voters = this.#otherVoters();
     // The room of a peer is only current while this member keeps asking.
     for (const [id, { shortOf }] of this.#peers) if (!voters.includes(id) || (!isShort && shortOf.length === 0)) this.#peers.delete(id);
-    if (nowMs - this.#calledAtMs < INTERVAL_MS) return;
+    // A change cannot wait, because large writes use up the reserve of a log in less than the interval.
+    if (this.#shortOf === shortOfBefore && nowMs - this.#calledAtMs < INTERVAL_MS) return;
     this.#calledAtMs = nowMs;
     for (const id of isShort ? voters : this.#peers.keys()) void this.#ask(id);
   }
