@@ -81,8 +81,21 @@ test("an administrator of the cluster learns that history fills a namespace, but
   const { server, q } = await clientOf(RUNTIMES[0]!.start("--auto-compaction-retention=1h"));
   for (let n = 0; n < 3; n++) await q.kv.put("secret/a", "x".repeat(17_500));
   const { space } = await reportOf(server.origin, signIn("root"));
-  const history = { what: "history", advice: `Delete it: \`quorate compact --endpoints URL/ns/${NAMESPACE}\`.` };
+  const history = { what: "history", advice: `An administrator can delete it: \`quorate compact --endpoints URL/ns/${NAMESPACE}\`.` };
   expect(space).toMatchObject([{ namespace: NAMESPACE, state: "warning", parts: [history, { what: "other keys" }] }]);
   const metrics = await (await fetch(`${server.origin}/metrics`)).text();
   expect(metrics).toContain(`quorate_namespace_idempotency_bytes{namespace="${NAMESPACE}"} 0`);
+});
+
+test("the advice can be followed as it is, and warns against deleting the responses of the middleware", async () => {
+  const { server, q } = await clientOf(RUNTIMES[0]!.start());
+  await q.kv.put("idempotent/a", "x".repeat(25_000));
+  await q.kv.put("ann's/a", "x".repeat(19_000));
+  for (let n = 0; n < 20; n++) await q.counter("orders").add(1, { idempotencyKey: `order-${n}` });
+  const { space } = await reportOf(server.url, signIn("root"));
+  const [responses, quoted, keys] = space![0]!.parts.map(({ advice }) => advice);
+  expect.soft(responses).toMatch(/expire by themselves.*retries run again/);
+  expect.soft(responses).not.toContain("del --prefix");
+  expect.soft(quoted).toContain(String.raw`del --prefix 'ann'\''s/' --endpoints`);
+  expect.soft(keys).toContain(`quorate namespace limit ${NAMESPACE} --quota-bytes SIZE --endpoints URL\``);
 });

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { PeerInfo } from "../../../replica/member.ts";
 import { type IncidentInput, incidentReport } from "./incident-report.ts";
 
@@ -121,6 +121,53 @@ test("a full disk is distinguished from a full store, with the time and the memb
     state: "bad",
     summary: "The disks of b (/disk2) and c (/disk3) are full, so the store accepts no more data.",
   });
+});
+
+describe("with a log that cannot grow", () => {
+  const FULL = "the disk is full: the log needs 32 MiB of free space";
+  const BASE = {
+    version: "1",
+    tookMs: 1,
+    clockMs: 1,
+    appliedIndex: 9,
+    raftIndex: 9,
+    diskBytes: 1,
+    slowestWriteMs: 1,
+    aheadMs: 0,
+    startedAt: 1,
+  };
+  /** All disks have 5 MiB left. */
+  const reportWith = (fullIds: readonly string[], more: Partial<IncidentInput> = {}) => {
+    const problemsOf = (id: string) => (fullIds.includes(id) ? [FULL] : []);
+    const reported = new Map(["1", "2", "3"].map((id) => [id, { ...BASE, freeBytes: 5 * 2 ** 20, problems: problemsOf(id) }]));
+    const status = { ...STATUS, isStalled: fullIds.includes("1"), problems: problemsOf("1") };
+    return incidentReport(facts({ facts: reported, status, ...more }));
+  };
+  const withoutC = { links: [link("2"), link("3", "refused")] };
+
+  test.each<readonly [string, string[], Partial<IncidentInput>]>([
+    ["The disks of b and c are full, so no majority can write.", ["2", "3"], {}],
+    ["The disks of b and c are full, so no majority can write.", ["2", "3"], { alarms: [{ memberId: "1", alarm: "nospace" }] }],
+    ["The disk of b is full, and c cannot be reached from a, so no majority can write.", ["2"], withoutC],
+    ["The disk of a is full, and c cannot be reached from a, so no majority can write, unless the others reach c.", ["1"], withoutC],
+    ["The disk of a is full, so nothing can be written.", ["1"], { members: [member("1")], links: [] }],
+  ])("%s", (summary, fullIds, more) => {
+    expect(reportWith(fullIds, more)).toMatchObject({ state: "bad", summary, works: expect.stringContaining("even deletions") });
+  });
+
+  test("a stalled member does not claim to know that the others refuse writes", () => {
+    expect(reportWith(["1"]).summary).toBe(
+      "The disks of a, b, and c are full or nearly full, so the store may refuse new data at any time.",
+    );
+    expect(reportWith(["2"]).state).toBe("warning");
+  });
+});
+
+test.each<Partial<IncidentInput>>([
+  { alarms: [{ memberId: "1", alarm: "nospace" }] },
+  { namespace: "shop", namespaceAlarms: [{ memberId: "1", alarm: "nospace" }] },
+])("the advice for a full store leaves the alarm to an administrator: %j", (more) => {
+  expect(incidentReport(facts(more)).next.at(-1)).toMatch(/ends by itself.* An administrator can .*`quorate alarm disarm/);
 });
 
 test("a hung member should be restarted, because starting it has no effect", () => {

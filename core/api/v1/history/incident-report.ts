@@ -100,6 +100,11 @@ const ALL_WORKS = "The store accepts all requests.";
 const LOCAL_READS =
   "Each member answers reads of its own data: `quorate get KEY --consistency s`. Writes, other reads, locks and leases wait.";
 const WORKS_WHEN_FULL = "Reads, deletions, the end of leases and locks, and taking messages out of queues work.";
+const WORKS_WITHOUT_WRITERS =
+  "Each member answers reads of its own data: `quorate get KEY --consistency s`. All writes wait or fail, even deletions, logins and the end of leases and locks.";
+/** How the problem of a member begins whose log, or a snapshot that it needs, does not fit on its disk. */
+const LOG_FULL = "the disk is full";
+const ALARM_ENDS = "The alarm ends by itself once a tenth of the quota has been free for 10 seconds. An administrator can end it earlier:";
 const FREE_SPACE =
   "Free space there, for example with `journalctl --vacuum-size=200M`, or enlarge the disk. 32 MiB and the size of the last snapshot are enough, and the store then continues by itself.";
 const RUN_DOCTOR = "Run `quorate doctor --config-file FILE` on its machine, and look at the end of its log.";
@@ -121,7 +126,11 @@ type Diagnosis = Omit<IncidentReport, "members">;
 export function incidentReport(facts: IncidentInput): IncidentReport {
   const members = seenMembers(facts);
   const outage =
-    withoutQuorum(facts, members) ?? withoutRoom(facts, members) ?? brokenStore(facts, members) ?? brokenNamespace(facts, members);
+    withoutQuorum(facts, members) ??
+    withoutWriters(facts, members) ??
+    withoutRoom(facts, members) ??
+    brokenStore(facts, members) ??
+    brokenNamespace(facts, members);
   const responding = members.flatMap(({ id, name, role }) => {
     const reported = facts.facts?.get(id);
     return reported === undefined ? [] : [{ ...reported, name, isLeader: role === "leader" }];
@@ -172,16 +181,44 @@ function withoutQuorum({ memberId }: IncidentInput, members: readonly SeenMember
   };
 }
 
+/** Too many logs have used up their reserve, or are on unreachable members, for a majority to write anything. */
+function withoutWriters({ memberId, facts }: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
+  const voters = members.filter(({ role }) => role !== "learner");
+  const isLogFull = (id: string): boolean => facts?.get(id)?.problems.some((problem) => problem.startsWith(LOG_FULL)) === true;
+  const full = voters.filter(({ id, reachable }) => reachable && isLogFull(id));
+  if (full.length <= faultTolerance(members)) return undefined;
+  const unreachable = unreachableVoters(members);
+  const isAnyLost = unreachable.length > 0;
+  const lost = isAnyLost ? `, and ${namesOf(unreachable)} cannot be reached from ${nameOf(members, memberId)}` : "";
+  const effect = voters.length === 1 ? "nothing can be written" : "no majority can write";
+  // As in `withoutQuorum`, the others may have a majority without this member.
+  const othersWithRoom = voters.filter((one) => one.id !== memberId && !full.includes(one));
+  const exception = 2 * othersWithRoom.length > voters.length ? `, unless the others reach ${namesOf(unreachable)}` : "";
+  return {
+    state: "bad",
+    summary: `${disksOf(full)} full${lost}, so ${effect}${exception}.`,
+    works: WORKS_WITHOUT_WRITERS,
+    next: [FREE_SPACE, ...(isAnyLost ? [restartAdvice(unreachable)] : [])],
+  };
+}
+
 /** Too many disks are full for a majority. The alarm is then the leader's, in each store that has refused a write. */
 function withoutRoom(input: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
   const { status, alarms, namespaceAlarms = [], alarmedSince } = input;
   const voters = members.filter(({ role }) => role !== "learner");
   const full = voters.filter(hasFullDisk);
-  // A stalled member does not learn of the alarm.
-  const isRefusing = status.isStalled === true || [...alarms, ...namespaceAlarms].some(({ alarm }) => alarm === "nospace");
+  const isRefusing = [...alarms, ...namespaceAlarms].some(({ alarm }) => alarm === "nospace");
   const isCorrupt = alarms.some(({ alarm }) => alarm === "corrupt");
-  if (!isRefusing || isCorrupt || 2 * full.length < voters.length) return undefined;
-  return fullDisksOf(full, alarmedSince ?? earliest(namespaceAlarms));
+  if (isCorrupt || 2 * full.length < voters.length) return undefined;
+  if (isRefusing) return fullDisksOf(full, alarmedSince ?? earliest(namespaceAlarms));
+  if (status.isStalled !== true) return undefined;
+  // A stalled member does not learn of an alarm, and the others may still have room in their logs.
+  return {
+    state: "bad",
+    summary: `${disksOf(full)} full or nearly full, so the store may refuse new data at any time.`,
+    works: `Use another member, because this one applies no writes. ${WORKS_WHEN_FULL}`,
+    next: [FREE_SPACE],
+  };
 }
 
 const hasFullDisk = ({ freeBytes = Infinity }: SeenMember): boolean => freeBytes < FULL_BYTES;
@@ -255,8 +292,8 @@ const fullStore = (since: number | undefined): Diagnosis => ({
   since,
   works: WORKS_WHEN_FULL,
   next: [
-    "Delete unused keys, for example with `quorate del KEY --prefix`, or run `quorate compact` if the history is kept.",
-    "Run `quorate alarm disarm`.",
+    "Delete unused keys, for example with `quorate del KEY --prefix`, or have an administrator run `quorate compact` if the history is kept.",
+    `${ALARM_ENDS} \`quorate alarm disarm\`.`,
   ],
 });
 
@@ -272,7 +309,7 @@ function brokenNamespace({ namespace, namespaceAlarms = [] }: IncidentInput, mem
       summary: `The namespace ${namespace} accepts no writes: it has the alarm CORRUPT, which the cut-over of a mirror raises.`,
       since,
       works: "Reads and watches work.",
-      next: [`If the namespace has moved, use its new address. Otherwise, run \`quorate alarm disarm ${there}\`.`],
+      next: [`If the namespace has moved, use its new address. Otherwise, have an administrator run \`quorate alarm disarm ${there}\`.`],
     };
   }
   return (
@@ -283,7 +320,7 @@ function brokenNamespace({ namespace, namespaceAlarms = [] }: IncidentInput, mem
       works: WORKS_WHEN_FULL,
       next: [
         `Delete unused keys, for example with \`quorate del KEY --prefix ${there}\`, or ask an administrator of the cluster to raise the quota of the namespace.`,
-        `Run \`quorate alarm disarm ${there}\`.`,
+        `${ALARM_ENDS} \`quorate alarm disarm ${there}\`.`,
       ],
     }
   );

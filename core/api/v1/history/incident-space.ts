@@ -39,6 +39,8 @@ interface NamedStore {
 
 /** As in the alert `QuorateSpaceLow`. */
 const USED_MAX = 0.8;
+/** The default prefix of the middleware `idempotent`. */
+const MIDDLEWARE_PREFIX = "idempotent/";
 /** How many other namespaces a report covers, the fullest first. */
 const NAMESPACES_MAX = 5;
 /** A measurement is reused for this long, unless the size or the number of keys changes by this fraction. */
@@ -95,10 +97,16 @@ async function describe(services: V1Services, { name, store }: NamedStore, isRea
   const usedBytes = store.sizeInUseBytes();
   const isNamespace = name !== undefined;
   const command: Command = (words) => `\`quorate ${words}${isNamespace ? ` --endpoints URL/ns/${name}` : ""}\``;
-  const raise = isNamespace ? `\`quorate namespace limit ${name} --quota-bytes SIZE\`` : "--quota-backend-bytes, or QUOTA_BYTES on Workers";
+  const raise = isNamespace
+    ? `\`quorate namespace limit ${name} --quota-bytes SIZE --endpoints URL\``
+    : "--quota-backend-bytes, or QUOTA_BYTES on Workers";
   const named = [
-    { what: "history", bytes: historyBytes, advice: `Delete it: ${command("compact")}.` },
-    { what: "idempotency keys", bytes: recordBytes(store), advice: `They expire after a day. Use fewer, or raise the quota: ${raise}.` },
+    { what: "history", bytes: historyBytes, advice: `An administrator can delete it: ${command("compact")}.` },
+    {
+      what: "idempotency keys",
+      bytes: recordBytes(store),
+      advice: `They expire after a day. Use fewer, or have an administrator raise the quota: ${raise}.`,
+    },
     ...prefixes.filter((one) => one.prefix !== DEDUP_PREFIX && (isKind(one.prefix) || isReadable(one))).map((one) => partOf(one, command)),
   ];
   const list = command('get "" --prefix --keys-only --limit 100');
@@ -135,6 +143,11 @@ function partOf({ prefix, bytes }: PrefixSize, command: Command): Part {
   }
   // Deleting these would make revoked tokens valid again.
   if (kind === "tokens") return { what: "revocations of tokens", bytes, advice: "Each ends when its token expires. Issue shorter tokens." };
+  if (text.startsWith(MIDDLEWARE_PREFIX)) {
+    const advice =
+      "They expire by themselves. Shorten the middleware's `retention`, or raise the quota. Deleting them lets retries run again.";
+    return { what: `responses of the idempotent middleware under ${text}`, bytes, advice };
+  }
   const deletion = command(`del --prefix ${argumentOf(text, "PREFIX")}`);
   if (kind === "topics" && name !== undefined)
     return { what: `topic ${name}`, bytes, advice: `Shorten its retention, or delete it with its cursors: ${deletion}.` };
@@ -145,6 +158,6 @@ function partOf({ prefix, bytes }: PrefixSize, command: Command): Part {
 
 /** Quotes a user's text for a shell. Text that could be read as an option, or would not survive being copied, becomes a placeholder. */
 function argumentOf(text: string, placeholder: string): string {
-  if (/^-|[`'\p{C}\uFFFD]/u.test(text)) return placeholder;
-  return /^[\w%./:@-]+$/.test(text) ? text : `'${text}'`;
+  if (/^-|[`\p{C}\uFFFD]/u.test(text)) return placeholder;
+  return /^[\w%./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
