@@ -14,8 +14,8 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     edits: [
       {
         file: "core/api/v1/idempotency/deduplicator.ts",
-        find: "hasOwnRecords && !isRequestId(key)",
-        replace: "hasOwnRecords && isRequestId(key)",
+        find: "hasOwnRecords ? await recordsOfCaller",
+        replace: "!hasOwnRecords ? await recordsOfCaller",
       },
     ],
     detectedBy: { file: "test/auth/recipe-roles.test.ts", name: "each caller's addition counts once" },
