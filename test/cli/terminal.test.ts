@@ -1,11 +1,15 @@
 /** The client commands on an interactive terminal: input, ctrl-C, ctrl-Z, and hidden input. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
+import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
 
 const CTRL_C = "\x03";
 const CTRL_Z = "\x1a";
@@ -62,6 +66,21 @@ describe("quorate lock at a terminal", () => {
     await job.ended;
     expect(job.shown()).not.toContain("the script goes on");
     expect(await holder("ends")).toBe(null);
+  });
+
+  test("after ctrl-C, it waits for a server whose script has caught the key and exited", async () => {
+    const done = join(tempDir("terminal"), "done");
+    // Ignores the hangup too, so that it ends only when the file exists.
+    const slowServer = `(trap "" INT HUP; echo begun; until [ -e ${done} ]; do sleep 0.05; kill -0 $$ 2>/dev/null || echo orphaned; done)`;
+    const job = terminal(`$Q lock caught -- sh -c 'trap "exit 1" INT; ${slowServer} & wait'`);
+    try {
+      await job.answer("begun", CTRL_C);
+      await Promise.race([job.ended, untilTrue(() => job.shown().split("orphaned").length > 10, { what: () => "the script has exited" })]);
+      expect(await holder("caught")).not.toBe(null);
+    } finally {
+      writeFileSync(done, "");
+    }
+    expect([await job.ended, await holder("caught")]).toEqual([1, null]);
   });
 
   test("ctrl-Z suspends it, and it resumes in the foreground only if it still has the lock", async () => {

@@ -22,7 +22,7 @@ const TERMINAL_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT", "SIGHU
  */
 export async function untilStopped(job: Job, sent: ReadonlySet<NodeJS.Signals>): Promise<number> {
   const code = await job.ended;
-  const wasAskedToStop = STOP_REQUESTS.some((signal) => sent.has(signal));
+  const wasAskedToStop = STOP_REQUESTS.some((signal) => sent.has(signal)) || (await job.wasInterrupted?.()) === true;
   if (!wasAskedToStop) {
     const cause = STOP_SIGNALS.find((signal) => code === 128 + constants.signals[signal]);
     if (cause === undefined) return code;

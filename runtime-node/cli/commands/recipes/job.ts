@@ -20,6 +20,8 @@ export interface Job {
   readonly ended: Promise<number>;
   /** The ID of the command's first process and of its process group. Undefined unless it has started, and on Windows. */
   readonly pid: number | undefined;
+  /** Once it has ended: whether its terminal has sent it ctrl-C or ctrl-\, which this process does not get. */
+  readonly wasInterrupted?: () => Promise<boolean>;
   /** Sends a signal to all processes of the command, if there are any left. On Windows, all signals but SIGINT terminate them. */
   send(signal: NodeJS.Signals): void;
 }
@@ -94,11 +96,15 @@ function onWindows(command: readonly string[], env: Environment, input: Uint8Arr
  * Only a shell can make a process group the foreground job and detect that ctrl-Z has stopped it. This script writes the group ID to
  * descriptor 3, then a line each time the group stops, and resumes the group when it reads a line. The shell's own messages (`Killed`) are
  * hidden.
+ *
+ * A command can catch ctrl-C and exit normally. So a listener joins its group, and reports that signal on descriptor 5, until it reads a
+ * line there. It gets into the background by killing its parent, because dash cannot trap ctrl-C in a process that was started with `&`.
  */
 const SHELL = `
 exec 4>&2 2>/dev/null
 set -m
-sh -c 'echo $$ >&3; exec "$@" 2>&4 3>&- 4>&-' sh "$@"
+listen='(trap "echo interrupted >&5; exit" INT QUIT; kill -s KILL $$; read -r line <&5; echo ended >&5); :'
+sh -c 'sh -c "$1" </dev/null >/dev/null 3>&- 4>&-; shift; echo $$ >&3; exec "$@" 2>&4 3>&- 4>&- 5>&-' sh "$listen" "$@"
 code=$?
 while kill -0 %%; do
   echo stopped >&3
@@ -110,8 +116,13 @@ exit $code`;
 
 function atTerminal(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): Job {
   const guard = startGuard();
-  const shell = spawn("sh", ["-c", SHELL, "sh", ...command], { stdio: ["inherit", "inherit", "inherit", "pipe"], env });
-  const channel = shell.stdio[3] as Duplex;
+  const shell = spawn("sh", ["-c", SHELL, "sh", ...command], { stdio: ["inherit", "inherit", "inherit", "pipe", "ignore", "pipe"], env });
+  const [channel, reports] = [shell.stdio.at(3) as Duplex, shell.stdio.at(5) as Duplex];
+  const interruption = new Promise<boolean>((resolve) => {
+    reports.once("data", (line) => resolve(String(line).startsWith("interrupted")));
+    for (const event of ["error", "close"]) reports.on(event, () => resolve(false));
+  });
+  shell.once("exit", () => reports.end("\n"));
   channel.on("error", () => {}); // the shell has ended; its exit code is handled below
   const group = new Promise<number>((resolve) => {
     createInterface({ input: channel }).on("line", (message) => {
@@ -133,6 +144,7 @@ function atTerminal(command: readonly string[], env: Environment, beforeResume: 
     get pid() {
       return groupId;
     },
+    wasInterrupted: () => interruption,
     send: (signal) => void group.then((pid) => sendTo(pid, signal)),
   };
 }
