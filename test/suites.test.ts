@@ -32,7 +32,7 @@ test("npm test checks the access to every operation", () => {
 });
 
 test("each version of Node runs the quick suite, and the tests of the transport, the gateway and the process", () => {
-  const transport = findTests("test/client/transport*.test.ts");
+  const transport = findTests("test/client/transport/transport*.test.ts");
   const expected = [...filesOf("quick"), ...transport, "test/runtimes/gateway.test.ts", "runtime-node/process.test.ts"];
   expect(filesOnEachNode()).toEqual(expect.arrayContaining(expected));
 });

@@ -112,7 +112,8 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   [
     "short",
     [
-      "test/{client,v1,auth}/*.test.ts",
+      "test/client/**/*.test.ts",
+      "test/{v1,auth}/*.test.ts",
       "test/simulation/{simulation,paper,round-trips,traps-*,s2/s2,sdk/sdk,sdk/leader-failure}.test.ts",
       "test/{conformance/one-member,cluster/crash,cluster/push,worker/serve,worker/push}.test.ts",
       "test/{cli/app,cli/app-sync,cli/dev,bugs/mutants}.test.ts",
@@ -147,7 +148,7 @@ export function filesOf(wanted: Suite | "all"): string[] {
 
 /** The tests of the client, the gateway and the server's process. With the quick suite, they run on other versions of Node too. */
 export const ON_EACH_NODE: readonly string[] = [
-  "test/client/*.test.ts",
+  "test/client/**/*.test.ts",
   "test/runtimes/{gateway,gateway-failures,node-versions}.test.ts",
   "runtime-node/*.test.ts",
   "runtime-node/{process,tls}/*.test.ts",
@@ -177,12 +178,15 @@ const HEAVY = [
 ];
 
 /** These never wait, so each needs a core too. */
-const CPU_BOUND = ["test/{simulation,history}/**/*.test.ts", "test/client/fleets.test.ts", ...EXHAUSTIVE_STORAGE_TESTS];
+const CPU_BOUND = ["test/{simulation,history}/**/*.test.ts", "test/client/registry/fleets.test.ts", ...EXHAUSTIVE_STORAGE_TESTS];
 
 /** Tests on virtual time that neither change nor observe global state, so that they can share a process like unit tests. */
 const IN_PROCESS = [
-  "test/client/{batches,config,dead-letters,declarations,failures,functions,input,methods,operations,push,queue}.test.ts",
-  "test/client/{quiet-watch,repeated-calls,schedules,stale-caches,topic-gaps,typed-txn,update}.test.ts",
+  "test/client/api/{declarations,methods,short-lived-functions,untyped-input}.test.ts",
+  "test/client/{config/config,handles/stale-caches,keys/typed-txn,keys/update,push/push}.test.ts",
+  "test/client/operations/{operations,repeated-calls}.test.ts",
+  "test/client/queues/{dead-letters,queue,schedules,topic-gaps}.test.ts",
+  "test/client/transport/{batches,failing-store,quiet-watch}.test.ts",
   "test/v1/{batching-with-tokens,log-entries,recipe-deletions}.test.ts",
   "test/v1/{repeated-operations,repeated-requests,request-fingerprints,shared-writes}.test.ts",
 ];
@@ -198,7 +202,7 @@ const USES_HONO = [
 export const runsWithHono5 = (file: string): boolean => matches(file, USES_HONO);
 
 /** Tests of the client over real connections, which on Node use `node:http` by default. */
-const USES_TRANSPORT = ["test/client/{client,service-fetch,transport}.test.ts"];
+const USES_TRANSPORT = ["test/client/{api/client,registry/service-fetch,transport/transport}.test.ts"];
 
 /** Whether a file runs a second time in the short suite, with `fetch` as the client's transport. */
 export const runsWithFetch = (file: string): boolean => matches(file, USES_TRANSPORT);

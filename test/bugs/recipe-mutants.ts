@@ -42,19 +42,19 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     id: "push-accepts-other-report",
     what: "a cached report of another run acknowledges a job",
     edits: [{ file: "core/api/v1/jobs/push-failure.ts", find: "report.id === id", replace: "true" }],
-    detectedBy: { file: "test/client/job-protocol.test.ts", name: "the report of another run" },
+    detectedBy: { file: "test/client/jobs/job-protocol.test.ts", name: "the report of another run" },
   },
   {
     id: "push-id-changes-with-deployment",
     what: "a retry has another webhook-id after its target is declared again",
     edits: [{ file: "core/recipes/push/target.ts", find: "old?.nonce ?? ", replace: "" }],
-    detectedBy: { file: "test/client/push.test.ts", name: "a retry keeps its webhook-id" },
+    detectedBy: { file: "test/client/push/push.test.ts", name: "a retry keeps its webhook-id" },
   },
   {
     id: "push-id-shared-by-apps",
     what: "two apps send the same webhook-id, so a receiver discards one message as a duplicate",
     edits: [{ file: "core/api/v1/jobs/push-attempt.ts", find: "msg_${nonce}_", replace: "msg_${queue}_" }],
-    detectedBy: { file: "test/client/push.test.ts", name: "two apps do not share a webhook-id" },
+    detectedBy: { file: "test/client/push/push.test.ts", name: "two apps do not share a webhook-id" },
   },
   {
     id: "push-ignores-retry-after",
@@ -102,6 +102,6 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     id: "schedule-resumed-by-deployment",
     what: "changing a paused schedule resumes it",
     edits: [{ file: "core/recipes/queues/schedule.ts", find: "paused: old?.paused, ", replace: "" }],
-    detectedBy: { file: "test/client/schedules.test.ts", name: "a pause outlasts a deployment" },
+    detectedBy: { file: "test/client/queues/schedules.test.ts", name: "a pause outlasts a deployment" },
   },
 ];

@@ -5,7 +5,7 @@ import type { Fetch } from "../../client/transport/http-store.ts";
 import { ZERO, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { deleteOp, txnOf } from "../../core/recipes/requests.ts";
 import { TestStore } from "../../testing/test-store.ts";
-import { PROGRAMS } from "../client/programs.ts";
+import { PROGRAMS } from "../client/operations/programs.ts";
 import { clientContract } from "../contract/client-port.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { quorate } from "./cli.ts";

@@ -1,6 +1,6 @@
 /**
  * What happens to a request between the socket and its handler, and to its reply, must also happen to a call in `/v1/calls`. Each step is
- * checked with calls that are sent alone, and with the same calls in a batch. Permissions are in test/client/busy-process.test.ts.
+ * checked with calls that are sent alone, and with the same calls in a batch. Permissions are in test/client/transport/busy-process.test.ts.
  */
 import { readFileSync } from "node:fs";
 import { Agent, type IncomingMessage, request } from "node:http";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { connectAll } from "../../client/all.ts";
 import type { Fetch } from "../../client/transport/http-store.ts";
-import { PROGRAMS, PROGRAM_ENTRIES } from "../client/programs.ts";
+import { PROGRAMS, PROGRAM_ENTRIES } from "../client/operations/programs.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { type DeployedStore, deployOnWorker, startClosedWorker } from "../helpers/start-deployed.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";

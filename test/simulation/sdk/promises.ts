@@ -82,7 +82,7 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "Each leader has a higher term than the previous one, and an observer never sees an earlier leader after a later one, except after a restore.":
       [tested(ELECTION, "terms increase"), tested(ELECTION, "yields no leader twice")],
     "A guarded write fails if its sender is no longer the leader.": [tested(ELECTION, "guards writes with its term")],
-    "If calls of `proclaim` overlap, the value of the last one stays.": [ofPage("elections", "if calls of proclaim overlap")],
+    "If calls of `proclaim` overlap, the value of the last one stays.": [ofPage("locks/elections", "if calls of proclaim overlap")],
   },
   "groups.md": {
     "A member that leaves on purpose is reported with `leave`, and one whose lease expires with `fail`.": [
@@ -91,16 +91,16 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "A member that fails and joins again has a new `incarnation` number.": [tested(GROUPS, "came back has another incarnation")],
     "For a given list of members, each key belongs to exactly one of them.": [tested(GROUPS, "each key belongs to one member")],
     "When a member leaves, only its keys move to other members.": [tested(GROUPS, "moves only the keys of a member that left")],
-    "A watch that has missed compacted changes gets the whole list instead.": [ofPage("groups", "has missed compacted changes")],
-    "Its `me.owns` is then `false`, as after a takeover of its ID.": [ofPage("groups", "the later one wins")],
+    "A watch that has missed compacted changes gets the whole list instead.": [ofPage("registry/groups", "has missed compacted changes")],
+    "Its `me.owns` is then `false`, as after a takeover of its ID.": [ofPage("registry/groups", "the later one wins")],
   },
   "pools.md": {
     "Equal nodes receive about the same number of calls, or of keys with `hash`.": [
-      ofPage("pools", "equal nodes receive about the same"),
+      ofPage("registry/pools", "equal nodes receive about the same"),
       tested(POOLS, "distributes calls evenly over equal nodes"),
     ],
     "With `hash`, only the keys of a node that leaves or is avoided move to other nodes.": [
-      ofPage("pools", "only the keys of a node that"),
+      ofPage("registry/pools", "only the keys of a node that"),
       tested(POOLS, "by hash moves only the keys"),
     ],
     "A `Pool` never avoids more than half of the nodes because of failed calls.": [tested(POOLS, "never more than half of the nodes")],
@@ -133,11 +133,11 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "If several clients publish a key with the same expected revision, only one succeeds.": [
       tested(CONFIG, "succeeds for only one of several clients"),
     ],
-    "`conflate` skips states.": [ofPage("config", "conflate sends only the newest state")],
+    "`conflate` skips states.": [ofPage("config/config", "conflate sends only the newest state")],
     "Overlapping changes of a key through one `config` object take effect in the order of the calls.": [
-      ofPage("config", "overlapping changes of a key"),
+      ofPage("config/config", "overlapping changes of a key"),
     ],
-    "A `transact` counts from the end of its function.": [ofPage("config", "a transact counts from the end")],
+    "A `transact` counts from the end of its function.": [ofPage("config/config", "a transact counts from the end")],
   },
   "limits.md": {
     "In any period of length `per`, by the store's clock, the store grants a subject at most `limit + burst` tokens.": ["limit-per-period"],
@@ -189,9 +189,9 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       tested(TOPIC, "only one of two processes of a consumer moves its cursor"),
     ],
     "To order your publishes, await each one.": "advice",
-    "Each call of `subscribe` or `read` is a reader.": [ofPage("topics", "if two readers move a cursor")],
-    "The acknowledgements of one reader may overlap and come in any order.": [ofPage("topics", "acknowledgements may overlap")],
-    "The highest one stays.": [ofPage("topics", "acknowledgements may overlap")],
+    "Each call of `subscribe` or `read` is a reader.": [ofPage("queues/topics", "if two readers move a cursor")],
+    "The acknowledgements of one reader may overlap and come in any order.": [ofPage("queues/topics", "acknowledgements may overlap")],
+    "The highest one stays.": [ofPage("queues/topics", "acknowledgements may overlap")],
   },
   "tasks.md": {
     "A worker whose lease ends while it is `running` is shown as `lost`.": [
@@ -204,7 +204,7 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       tested(TASK, "all clients see the task and its progress"),
     ],
     "A delayed report does not overwrite a newer one of the same client, and overlapping writes on one task object take effect in order.": [
-      ofPage("tasks", "overlapping calls on one task object"),
+      ofPage("queues/tasks", "overlapping calls on one task object"),
       tested(TASK, "a report that arrives late does not undo a newer one"),
     ],
     "Over HTTP, wait for each response before you send the next report.": "advice",

@@ -1,0 +1,73 @@
+/** The near cache with a real server, and its storage in IndexedDB. */
+import "fake-indexeddb/auto";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { type CacheStorage, NearCache, type SavedCache, connect, json } from "../../../client/client.ts";
+import { idbCache } from "../../../client/idb-cache.ts";
+import { CutProxy } from "../../helpers/cut-proxy.ts";
+import { NAMESPACE } from "../../helpers/deployment.ts";
+import { type DeployedServer, startDeployed } from "../../helpers/start-deployed.ts";
+import { untilTrue } from "../../helpers/until-ready.ts";
+
+let server: DeployedServer;
+beforeAll(async () => void (server = await startDeployed()));
+afterAll(() => server.stop());
+
+test("contains the current state, follows every change, and never goes back while the store is unavailable", async () => {
+  const proxy = await CutProxy.start(server.port);
+  const [near, q] = [connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token }), connect(server.client)];
+  const numbers = q.keys("near/", json<number>());
+  await numbers.put("a", 1);
+  const revisions: number[] = [];
+  await using cache = new NearCache(near, near.keys("near/", json<number>()), { onChange: ({ revision }) => revisions.push(revision) });
+  await cache.ready;
+  expect([cache.get("a")?.value, cache.size, cache.stale]).toEqual([1, 1, false]);
+  await q.txn().put("near/b", "2").delete("near/a").commit();
+  await untilTrue(async () => cache.get("b") !== undefined, { what: () => "the cache has the change" });
+  expect(cache.entries().map(({ key, value }) => [key, value])).toEqual([["b", 2]]);
+  proxy.cut();
+  const revision = await numbers.put("c", 3);
+  await untilTrue(async () => cache.revision === revision, { what: () => "the cache has the change made after the cut" });
+  expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
+  await proxy.stop();
+  expect(cache.get("c")?.value).toBe(3);
+});
+
+test("starts with the stored state, marked as stale, and continues when the store is available", async () => {
+  const q = connect(server.client);
+  const keys = q.keys("saved/");
+  await keys.put("a", "1");
+  {
+    await using first = new NearCache(q, keys, { storage: idbCache() });
+    await first.ready;
+  }
+  const proxy = await CutProxy.start(server.port);
+  proxy.silence();
+  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
+  await using cache = new NearCache(near, near.keys("saved/"), { storage: idbCache() });
+  await cache.ready;
+  expect([cache.get("a")?.value, cache.stale]).toEqual(["1", true]);
+  await keys.put("b", "2");
+  proxy.cut();
+  proxy.heal();
+  await untilTrue(async () => cache.get("b") !== undefined && !cache.stale, { what: () => "the cache is up to date" });
+  await cache[Symbol.asyncDispose]();
+  await proxy.stop();
+  expect((await idbCache().load("saved/"))?.entries.map(({ key }) => key)).toEqual(["a", "b"]);
+});
+
+test("reports bad values, and errors of its storage", async () => {
+  const q = connect(server.client);
+  await q.kv.put("bad/a", "{");
+  const errors: unknown[] = [];
+  const cache = new NearCache(q, q.keys("bad/", json()), { onError: (error) => errors.push(error) });
+  await cache.ready;
+  const storage: CacheStorage = {
+    load: async (): Promise<SavedCache | undefined> => undefined,
+    save: () => Promise.reject(new Error("full")),
+  };
+  const full = new NearCache(q, q.keys("empty/"), { storage, onError: (error) => errors.push(error) });
+  await full.ready;
+  await full[Symbol.asyncDispose]();
+  await cache[Symbol.asyncDispose]();
+  expect(errors.map(String)).toEqual([expect.stringContaining("not valid JSON"), "Error: full"]);
+});

@@ -1,0 +1,94 @@
+/** The runs of schedules, with authentication and in virtual time. */
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { type FullClient, verifyDelivery } from "../../../client/all.ts";
+import { rejectMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
+import type { TestStore } from "../../../testing/test-store.ts";
+import { startTestStore } from "../../helpers/deployed-test-store.ts";
+import { secretOf } from "../../helpers/signed-delivery.ts";
+
+const EVERY = { every: "10s", queue: "q" } as const;
+const target = { url: "https://app.test/hook", secret: secretOf("first") };
+
+let store: TestStore;
+let q: FullClient;
+beforeEach(async () => {
+  store = await startTestStore({ allow: ["queues:q:manage", "schedules:s:manage", "schedules:*:read"] });
+  ({ q } = store.client());
+});
+afterEach(() => store[Symbol.asyncDispose]());
+
+const status = async () => (await store.run(q.schedules.status("s")))!;
+const outcomes = async () => (await status()).runs.map(({ outcome }) => outcome);
+const take = async (pop = false) => (await store.run(takeMessages(q, "q", { pop }))).messages[0]!;
+
+test("a run follows its message, and stays failed when its dead letter is deleted at once", async () => {
+  await store.run(q.schedules.put("s", EVERY));
+  const { next } = await status();
+  await store.advance(11_000);
+  expect(await outcomes()).toEqual(["queued"]);
+  const { id, receipt } = await take();
+  expect((await status()).runs).toMatchObject([{ id, scheduledAt: next, outcome: "running" }]);
+  await store.run(rejectMessage(q, "q", receipt!, { delayMs: 1_000 }));
+  expect(await outcomes()).toEqual(["retrying"]);
+  await store.advance(2_000);
+  const again = await take();
+  expect(again.scheduledAt).toBe(next);
+  await store.run(rejectMessage(q, "q", again.receipt!, { dead: true }));
+  expect((await status()).problem).toContain(`dead letter ${id}`);
+  await store.run(q.queue("q").dead.delete(id));
+  await store.advance(10_000);
+  await take(true);
+  await store.run(q.schedules.put("s", { ...EVERY, body: "redeployed" }));
+  expect(await status()).toMatchObject({ problem: null, runs: [{ outcome: "finished" }, { id, outcome: "failed" }] });
+});
+
+test("runs are skipped while the previous one is queued, in flight or waits for a retry", async () => {
+  await store.run(q.schedules.put("s", { ...EVERY, overlap: "skip", catchUp: "all" }));
+  const skipped = Array<string>(9).fill("skipped");
+  await store.advance(151_000);
+  expect(await outcomes()).toEqual([...skipped, "queued"]);
+  const { receipt } = await take();
+  await store.advance(10_000);
+  await store.run(rejectMessage(q, "q", receipt!, { delayMs: 12_000 }));
+  await store.advance(10_000);
+  expect(await outcomes()).toEqual([...skipped, "retrying"]);
+  await store.advance(3_000);
+  await take(true);
+  await store.advance(10_000);
+  expect(await outcomes()).toEqual(["queued", ...skipped]);
+});
+
+test("a pause outlasts a deployment, keeps the author, and is listed as missed", async () => {
+  await store.run(q.schedules.put("s", EVERY));
+  const { by } = await status();
+  await store.run(q.schedules.pause("s"));
+  await store.run(q.schedules.put("s", { ...EVERY, catchUp: "all" }));
+  await store.advance(60_000);
+  expect(await status()).toMatchObject({ paused: true, next: null, problem: null, runs: [] });
+  await store.run(q.schedules.resume("s"));
+  await store.advance(11_000);
+  expect(await status()).toMatchObject({ paused: false, by, runs: [{ outcome: "queued" }, { outcome: "missed" }] });
+});
+
+test("a token that may only read a schedule cannot pause it", async () => {
+  await store.run(q.schedules.put("s", EVERY));
+  const body = JSON.stringify({ allow: ["schedules:s:read"], ttl: "1h" });
+  const issued = await store.run(store.client().network.fetch("http://store.test/v1/tokens", { method: "POST", body }));
+  const { token } = (await issued.json()) as { token: string };
+  await expect(store.run(store.client({ token }).q.schedules.pause("s"))).rejects.toMatchObject({ code: "permissionDenied" });
+});
+
+test("a pushed message has its signed scheduled time, and a failing target is a problem of the schedule", async () => {
+  const times: unknown[] = [];
+  store.serve(target.url, async (request) => {
+    const changed = new Request(request.clone());
+    changed.headers.set("quorate-scheduled-at", "1");
+    times.push((await verifyDelivery(request, target)).scheduledAt, await verifyDelivery(changed, target).catch(() => "refused"));
+    return new Response(null, { status: 500 });
+  });
+  await store.run(q.schedules.put("s", { ...EVERY, every: "5m", target }));
+  const { next } = await status();
+  await store.advance(1_800_000);
+  expect(times.slice(0, 4)).toEqual([next, "refused", next, "refused"]);
+  expect((await status()).problem).toMatch(/^the target of its queue q has a problem: .*500/);
+});
