@@ -33,7 +33,7 @@ export interface Mark extends InstanceId {
   readonly state: "applied" | "absent" | "overwritten";
 }
 
-/** The mark of an instance, for `enroll`. @throws QuorateError `badField` */
+/** The mark of an instance, for `registerEntry`. @throws QuorateError `badField` */
 export function maintenanceFlag({ name, id }: InstanceId): EntryFlag {
   return { key: registryKey(ascii(`${servicePrefix(name)}.maintenance/`), id), isIn: isInMaintenance, apply: withMaintenance };
 }

@@ -7,7 +7,8 @@ import type { CallOptions, RecipeContext } from "../client-port.ts";
 import { isReason } from "../../errors.ts";
 import { groupPrefix } from "./groups.ts";
 import { poolPrefix } from "./pools.ts";
-import { type EnrollOptions, type Enrolled, type RegistryTarget, type Value, enroll, deregister, readEntryKey } from "./registry.ts";
+import { type RegisterEntryOptions, type RegisteredEntry, registerEntry } from "./register-entry.ts";
+import { type RegistryTarget, type Value, deregister, readEntryKey } from "./registry.ts";
 import { keepVerdict } from "./service-check.ts";
 import { servicePrefix } from "./services.ts";
 import { Session, type SessionOptions } from "../session/session.ts";
@@ -22,7 +23,7 @@ export function serviceTarget(name: string, id: string): Omit<RegistryTarget, "s
 
 const TARGETS: Readonly<Record<RegistryKind, (name: string, id: string) => Omit<RegistryTarget, "id" | "secret">>> = {
   services: serviceTarget,
-  groups: (name: string) => ({ prefix: groupPrefix(name), anew: true }),
+  groups: (name: string) => ({ prefix: groupPrefix(name), newIncarnation: true }),
   pools: (name: string) => ({ prefix: poolPrefix(name) }),
 };
 
@@ -49,15 +50,15 @@ export interface RegisterOptions extends SessionOptions {
 
 export interface Registered {
   readonly session: Session;
-  readonly entry: Pick<Enrolled, "incarnation" | "revision" | "asOf">;
+  readonly entry: Pick<RegisteredEntry, "incarnation" | "revision" | "asOf">;
 }
 
 /** @internal */
-export interface MemberEnrollment
+export interface MemberRegistration
   extends
     Pick<RegisterOptions, "former" | "replaces" | "ttl">,
     Pick<RegistryTarget, "owner">,
-    Pick<EnrollOptions, "isOwnLease" | "noteOf"> {
+    Pick<RegisterEntryOptions, "isOwnLease" | "noteOf"> {
   readonly lease: LeaseId;
 }
 
@@ -73,7 +74,7 @@ export async function register(
   const session = options.session ?? (await Session.open(context, options));
   try {
     const onlyOn = former === undefined ? {} : { onlyOn: [session.id, former] };
-    return { session, entry: await enroll(context, target, value, session, { replaces, ...onlyOn }) };
+    return { session, entry: await registerEntry(context, target, value, session, { replaces, ...onlyOn }) };
   } catch (error) {
     if (options.session === undefined) await abandon(session, error);
     throw error;
@@ -85,8 +86,8 @@ export async function registerOnMember(
   context: RecipeContext,
   { kind, name, id, secret }: RegistryEntryId & { readonly secret: string },
   value: Value,
-  { owner, former, replaces = false, ttl, lease, ...more }: MemberEnrollment,
-): Promise<Enrolled> {
+  { owner, former, replaces = false, ttl, lease, ...more }: MemberRegistration,
+): Promise<RegisteredEntry> {
   const target = { ...TARGETS[kind](name, id), id, secret, owner };
   const session = Session.deferred(context, { id: lease, ttl });
   try {
@@ -94,7 +95,7 @@ export async function registerOnMember(
     const isOpen = seen.kv?.lease === lease || context.store.hasTxnExtras !== true;
     if (isOpen) await session.grant();
     const onlyOn = former === undefined ? {} : { onlyOn: [lease, former] };
-    const entry = await enroll(context, target, value, isOpen ? lease : session, { replaces, seen, ...onlyOn, ...more });
+    const entry = await registerEntry(context, target, value, isOpen ? lease : session, { replaces, seen, ...onlyOn, ...more });
     if (session.isDeferred !== false) await session.grant(); // a concurrent attempt has written the entry
     session.detach();
     return entry;

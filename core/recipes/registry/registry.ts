@@ -5,7 +5,7 @@
  *
  * A restarted owner should get its entry back at once. Either it has the same secret as before, or it gave none: such an entry is replaced
  * by the next client that registers the ID without a secret. If the former owner is still alive, because two clients have the same ID by
- * mistake, it detects the takeover and stops.
+ * mistake, it detects the takeover and stops. See register-entry.ts.
  *
  *     <prefix><id>     a JSON object, with `owner`: the hash of the secret, and `replaceable`: true if the owner gave none
  *     <prefix>.left    the last entry that left gracefully; written together with the deletion, to distinguish leaving from failing.
@@ -16,19 +16,17 @@ import { hexOf, sha256 } from "../../bytes/digest.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { stringify } from "../../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../../errors.ts";
-import type { Compare, KeyValue, LeaseId, Operation, TxnResult } from "../../store/command.ts";
+import type { KeyValue, LeaseId } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type FollowOptions, type KeysAsOf, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, segmentOf } from "../names.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
-import { createdAt, deleteOp, extrasOp, foundAt, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
-import type { Session } from "../session/session.ts";
+import { deleteOp, extrasOp, isAt, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
-import { putForSession } from "../locks/acquisition.ts";
-import { commitAndRevoke, mayRevoke } from "../session/revocation.ts";
-import { type EntryFlag, NO_FLAG, readFlag } from "./entry-flag.ts";
+import { mayRevoke } from "../session/revocation.ts";
+import type { EntryFlag } from "./entry-flag.ts";
 
 export type Value = Readonly<Record<string, unknown>>;
 
@@ -81,36 +79,15 @@ export interface RegistryTarget {
   /** Combines the owner's new value with the current one. Default: the new value. */
   readonly merge?: ((value: Value, current: Value) => Value) | undefined;
   /** Whether an entry that replaces another one has a new incarnation, so that others see that the former owner has failed. */
-  readonly anew?: boolean | undefined;
+  readonly newIncarnation?: boolean | undefined;
   /** Applied to each registration, after `merge`. */
   readonly flag?: EntryFlag | undefined;
-}
-
-/** Which existing entries a client may take over, and what a member adds to save log entries. */
-export interface EnrollOptions {
-  /** Also one that is replaceable. For the first registration of a client without a secret. */
-  readonly replaces?: boolean;
-  /** Any entry, whatever its secret. */
-  readonly force?: boolean | undefined;
-  /** Only one on these leases. On another lease, a client with the same secret has registered later. */
-  readonly onlyOn?: readonly LeaseId[];
-  /** The entry's key, if the caller has just read it. Otherwise the first write assumes that there is none. */
-  readonly seen?: SeenKey | undefined;
-  /** Whether a lease has no key but the entry. It is then revoked when the entry moves to another one. Default: it expires. */
-  readonly isOwnLease?: ((lease: LeaseId) => boolean) | undefined;
-  /** Creates the note for the record of an API request. @param incarnation undefined if the write creates the entry */
-  readonly noteOf?: ((incarnation: number | undefined) => Bytes) | undefined;
 }
 
 /** The key of an entry as of a revision. */
 export interface SeenKey extends AsOf {
   /** undefined: it does not exist. */
   readonly kv: KeyValue | undefined;
-}
-
-/** An entry, and the revision as of which it was read. */
-export interface Enrolled extends Entry {
-  readonly asOf: number;
 }
 
 /** Name of the key that records the last graceful leave. */
@@ -170,6 +147,10 @@ export function ownerOf(secret: string): Promise<string> {
 /** Prefix of a secret that was generated because the owner gave none. */
 const REPLACEABLE = "replaceable-";
 
+export function isReplaceableSecret(secret: string): boolean {
+  return secret.startsWith(REPLACEABLE);
+}
+
 /** Generates a secret of 128 random bits for an owner that gave none. An entry written with it stays replaceable. */
 export function randomSecret({ host }: RecipeContext): string {
   return REPLACEABLE + hexOf(host.randomBytes(16));
@@ -186,105 +167,6 @@ export async function derivedSecret({ prefix, id }: Pick<RegistryTarget, "prefix
 /** An entry's value without the fields that the registry adds. */
 export function userFields({ owner: _, replaceable: __, ...data }: Value): Value {
   return data;
-}
-
-/**
- * Creates or updates an entry, on the session's lease. Safe to repeat. An entry with the same secret is taken over from any other lease.
- * @param session or the ID of a lease that the caller has just renewed
- * @returns the entry as it is stored @throws QuorateError `conflict` if the ID belongs to another client; `sessionLost`
- */
-export async function enroll(
-  context: RecipeContext,
-  target: RegistryTarget,
-  value: Value,
-  session: Session | LeaseId,
-  { replaces = false, force = false, onlyOn, seen, isOwnLease, noteOf }: EnrollOptions = {},
-): Promise<Enrolled> {
-  const { prefix, id, secret, merge = (data: Value) => data, anew = false } = target;
-  const key = registryKey(prefix, id);
-  const lease = typeof session === "string" ? session : session.id;
-  const owner = target.owner ?? (await ownerOf(secret));
-  const mark = secret.startsWith(REPLACEABLE) ? { owner, replaceable: true } : { owner };
-  const textOf = (data: Value): Bytes => utf8Encode(stringify({ ...data, ...mark }));
-  // A stale read only makes the first write fail.
-  let flag = target.flag ? await readFlag(context, target.flag, { serializable: true }) : NO_FLAG;
-  let current: KeyValue | undefined;
-  let bytes: Bytes | undefined; // default: the value as it is
-  let former: number | undefined; // incarnation of the owner that is replaced
-  const write = async (): Promise<SeenKey & { readonly succeeded: boolean }> => {
-    const left = current !== undefined && current.lease !== lease && isOwnLease?.(current.lease) === true ? current.lease : undefined;
-    const put = putOp(key, (bytes ??= textOf(flag.apply(value))), lease);
-    // If the incarnation is to end, further writes follow.
-    const isFinal = !anew || current === undefined || current.createRevision !== former;
-    if (!isFinal) await context.recorder?.claim();
-    const writer = isFinal ? context : { ...context, recorder: undefined };
-    const note = noteOf?.(current?.createRevision) ?? EMPTY;
-    const result = await putEntry(writer, session, { key, put, current, conditions: flag.unchanged, left, note });
-    if (!result.succeeded && target.flag) flag = await readFlag(context, target.flag);
-    return { succeeded: result.succeeded, kv: foundAt(result, 0)[0] ?? foundAt(result, 1)[0], revision: result.revision };
-  };
-  for (let known = seen?.kv && seen; ; known = undefined) {
-    const { kv, revision, succeeded } = known ? { ...known, succeeded: false } : await write();
-    const entry = kv && entryIn(prefix, kv);
-    const present = entry?.value;
-    const isOwn = present?.["owner"] === owner;
-    current = kv;
-    if (kv === undefined) {
-      bytes = undefined; // deleted in the meantime
-    } else if (isOwn && anew && kv.createRevision === former) {
-      await commit(context, txnOf([createdAt(key, kv.createRevision)], [deleteOp(oneKey(key))]));
-      current = bytes = undefined;
-    } else if (isOwn && (onlyOn === undefined || onlyOn.includes(kv.lease))) {
-      if (!succeeded) bytes = textOf(flag.apply(merge(value, present), present));
-      // The result of a health check is appended to the value, so the same fields can be in another order.
-      const isSame = (): boolean => kv.value === bytes || textOf(userFields(present)) === bytes;
-      if (succeeded || (kv.lease === lease && isSame())) return { ...entry!, asOf: revision };
-    } else if (present !== undefined && (force || (replaces && present["replaceable"] === true))) {
-      former = kv.createRevision;
-      // If the incarnation is to end, its value stays as it was until then.
-      bytes = textOf(anew ? present : flag.apply(merge(value, present), present));
-    } else if (known) {
-      current = undefined; // a caller without write permission is refused by the write, rather than told of a conflict
-    } else {
-      const cause =
-        present === undefined ? `cannot be used, because ${key} does not hold a JSON object: delete that key` : "belongs to another client";
-      throw errConflict(`${JSON.stringify(id)} ${cause}`, { id, modRevision: kv.modRevision });
-    }
-  }
-}
-
-interface EntryWrite {
-  readonly key: Bytes;
-  readonly put: Operation;
-  /** The version to replace; undefined: there must be none. */
-  readonly current: KeyValue | undefined;
-  /** Conditions on other keys. */
-  readonly conditions: readonly Compare[];
-  /** A lease to revoke if the write succeeds. */
-  readonly left: LeaseId | undefined;
-  readonly note: Bytes;
-}
-
-/** @returns a result with the key in its second response, or after a failed comparison in its first @throws QuorateError `sessionLost` */
-function putEntry(
-  context: RecipeContext,
-  session: Session | LeaseId,
-  { key, put, current, conditions, left, note }: EntryWrite,
-): Promise<TxnResult & AsOf> {
-  const read = rangeOp(oneKey(key));
-  const compare = [current === undefined ? createdAt(key, 0) : modifiedAt(key, current.modRevision), ...conditions];
-  const write = (writes: readonly Operation[]): Promise<TxnResult & AsOf> =>
-    typeof session === "string"
-      ? commit(context, txnOf(compare, [...writes, ...recordOps(context, note)], [read])).catch((error: unknown) => {
-          throw isReason(error, "leaseNotFound") ? errSessionLost("its lease expired or was revoked", { lease: session }) : error;
-        })
-      : putForSession(context, session, txnOf(compare, writes, [read]), note);
-  return commitAndRevoke(
-    context,
-    left,
-    (revocation) => write([put, read, ...revocation]),
-    ({ succeeded }) => succeeded,
-  );
 }
 
 /** Removes an entry if it is still on this lease, records a graceful leave, and revokes the lease. Safe to repeat. */
@@ -362,7 +244,7 @@ export async function ownEntry(
  * Changes the value of an entry, whatever lease it is on.
  * @throws QuorateError `sessionLost` if it does not exist; `conflict` if it belongs to another client
  */
-export async function revise(
+export async function updateEntry(
   context: RecipeContext,
   target: RegistryTarget,
   change: (value: Value, entry: Entry) => Value,

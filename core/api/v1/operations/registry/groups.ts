@@ -49,7 +49,7 @@ const join = operation("PUT", "/v1/groups/{name}/{id}", () => ({
       data: call.body ?? null,
       since: before?.["since"] ?? call.context.host.clockMs(),
     });
-    return enterReply(call, { prefix: groupPrefix(name), id, anew: true }, call.query, value);
+    return enterReply(call, { prefix: groupPrefix(name), id, newIncarnation: true }, call.query, value);
   },
 }));
 

@@ -18,7 +18,7 @@ export async function knownOwner(secret: string): Promise<string> {
   return owner;
 }
 
-/** Creates `EnrollOptions.isOwnLease`. */
+/** Creates `RegisterEntryOptions.isOwnLease`. */
 export function ownLeasesOf({ member }: V1Services): (lease: LeaseId) => boolean {
   return (lease) => !isSharedLease(lease) && someKeysOf(member.store.lease(lease), 2).length === 1;
 }

@@ -13,13 +13,13 @@ import { keysUnder } from "../../../../recipes/requests.ts";
 import {
   type RegistryTarget,
   type Value,
-  enroll,
   ownEntry,
   entryIn,
   readEntryKey,
   randomSecret,
   deregister,
 } from "../../../../recipes/registry/registry.ts";
+import { registerEntry } from "../../../../recipes/registry/register-entry.ts";
 import { openSession, renewOnce } from "../../../../recipes/session/session.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
@@ -99,7 +99,7 @@ export async function enterReply(
   const session = isKept ? before.lease : await openSession(context, { ttl }, longest);
   const entered: Entered = { status: before === undefined ? 201 : 200, ttl: ttlSeconds, secret: given === undefined ? secret : undefined };
   try {
-    const { incarnation, revision, asOf } = await enroll(context, target, value(before?.value), session, {
+    const { incarnation, revision, asOf } = await registerEntry(context, target, value(before?.value), session, {
       replaces: given === undefined,
       force: options.force,
       // Only a write checks a guard, and an unchanged entry would need none.

@@ -8,7 +8,7 @@ import {
   entryIn,
   markRemoved,
   readEntryKey,
-  revise,
+  updateEntry,
   watchRegistry,
 } from "../../../../recipes/registry/registry.ts";
 import { mapLabels } from "../../../../recipes/registry/instance-labels.ts";
@@ -200,7 +200,7 @@ const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
       }
       return withMaintenance(keepVerdict(next, value), isInMaintenance(value));
     };
-    const { revision } = await revise(context, target, merged, { signal });
+    const { revision } = await updateEntry(context, target, merged, { signal });
     return json(200, { revision }, revision, { etag: etagOf(revision) });
   },
 }));
@@ -229,7 +229,7 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
       // Only the removal completes the request.
       await context.recorder?.claim();
       const entry = await unlessGone(
-        revise({ ...context, recorder: undefined }, { ...target, secret: headers["quorate-secret"] }, draining, { signal }),
+        updateEntry({ ...context, recorder: undefined }, { ...target, secret: headers["quorate-secret"] }, draining, { signal }),
       );
       if (entry === undefined) return empty(204);
       await services.host.sleep(query.drain, signal);

@@ -3,7 +3,7 @@ import { startTestStore } from "../../../../../test/helpers/deployed-test-store.
 import type { TestClient, TestStore } from "../../../../../testing/test-store.ts";
 import { listMarks, setMaintenance } from "../../../../recipes/registry/maintenance.ts";
 import { serviceTarget } from "../../../../recipes/registry/registration.ts";
-import { enroll } from "../../../../recipes/registry/registry.ts";
+import { registerEntry } from "../../../../recipes/registry/register-entry.ts";
 
 const INFO = { address: "a" };
 const KEY = "/quorate/services/shop/one";
@@ -87,6 +87,6 @@ test("a registration notices that the mark was removed after it was read", async
     await setMaintenance(q, { name: "shop", id: "one" }, false);
     return q.store.txn(request);
   };
-  await store.run(enroll(late, { ...serviceTarget("shop", "one"), secret: "s" }, INFO, "0"));
+  await store.run(registerEntry(late, { ...serviceTarget("shop", "one"), secret: "s" }, INFO, "0"));
   expect(await statuses()).toEqual(["passing"]);
 });
