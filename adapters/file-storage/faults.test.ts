@@ -119,6 +119,31 @@ describe("device errors", () => {
     });
   }
 
+  test.each(["new", "used"])("if opening a %s directory fails, nothing is written after its lock is released", async (state) => {
+    let failures = 0;
+    for (let failingStep = 1; failingStep === failures + 1; failingStep++) {
+      const disk = new SimulatedDisk();
+      if (state === "used") {
+        const earlier = await fresh(disk);
+        await earlier.append({ entries: [entryOf(1)] }, true);
+        await earlier.close();
+      }
+      const stepsBefore = disk.steps;
+      disk.fault = ({ number }) => {
+        if (number === stepsBefore + failingStep) throw hostError("EIO");
+      };
+      const storage = on(disk);
+      const [{ status }] = await Promise.allSettled([storage.open(7)]);
+      disk.fault = null;
+      if (status === "fulfilled") await storage.close();
+      else failures++;
+      const stepsAtRelease = disk.steps;
+      await rest();
+      expect(disk.steps, `steps after a failure of step ${failingStep}`).toBe(stepsAtRelease);
+    }
+    expect(failures).toBeGreaterThan(5);
+  });
+
   test("a restart does not trust data that a failed sync has dropped, even though it can still be read", async () => {
     const disk = new SimulatedDisk();
     const storage = await fresh(disk);

@@ -215,7 +215,7 @@ export class FileLogStorage implements LogStorage {
     const originWritten = writeOriginFile(fileSystem, this.#directory, this.#origin);
     // For a copy, the order matters: an identity that is newer than the origin counts as written by a release before 0.2.
     if (settled.hard.amnesiac === true) await originWritten;
-    await Promise.all([originWritten, writeIdentityFile(fileSystem, this.#directory, next)]);
+    await finishAll([originWritten, writeIdentityFile(fileSystem, this.#directory, next)]);
     return settled;
   }
 
@@ -293,7 +293,7 @@ export class FileLogStorage implements LogStorage {
     // The leader sends a member that has forgotten entries a snapshot with them, which may be one that this member took when it was alone.
     if (log.hard.amnesiac !== true) await this.#snapshots.checkLog(end, identity.memberId);
     // The process may have been killed before the name of its newest segment was durable, and the next write goes there.
-    await Promise.all([this.#rewriteLastBatch(log.lastBatch), this.#fileSystem.syncDirectory(this.#logDirectory)]);
+    await finishAll([this.#rewriteLastBatch(log.lastBatch), this.#fileSystem.syncDirectory(this.#logDirectory)]);
     await this.#snapshots.tidy();
 
     this.#index.reset(log.base);
@@ -591,6 +591,12 @@ export class FileLogStorage implements LogStorage {
   #errorOf(path: string, action: string, cause: unknown): QuorateError {
     return errStorageFailed(path, action, cause, isFull(cause) ? { neededBytes: 2 * this.#segmentBytes } : {});
   }
+}
+
+/** Like `Promise.all`, but also waits after a failure: no write may continue once the lock of the directory is released. */
+async function finishAll(writes: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(writes);
+  await Promise.all(writes);
 }
 
 /** Whether the member is the only voter, according to its log. */

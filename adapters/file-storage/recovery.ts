@@ -141,7 +141,6 @@ class Recovery {
     this.#segmentBytes = segmentBytes;
   }
 
-  /** @returns undefined if segments that were not read are needed after all */
   /** @returns the index of the usable snapshot, if more of the log is needed than `covered` has suggested */
   async run(covered?: Covered): Promise<RecoveredLog | Index> {
     await this.#listSegments();
