@@ -6,6 +6,7 @@ import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { FileLogStorage } from "./file-log-storage.ts";
 import type { FileSystem } from "./file-system.ts";
 import { NodeFileSystem } from "./node-file-system.ts";
+import { NOTHING_FOUND, type Opening, type OriginFile, openOrigin } from "./origin-file.ts";
 
 const IDENTITY = { clusterId: "1", memberId: "2", diskId: "3" };
 
@@ -40,6 +41,47 @@ async function use({
   if (killed !== true) await storage.close();
   return recovered;
 }
+
+describe("what a start concludes", () => {
+  const earlierStart = { boot: 4, id: 44 };
+  const killed: OriginFile = { boot: 4, starts: [earlierStart], stopped: false, intact: false };
+  const stopped: OriginFile = { ...killed, stopped: true };
+  const intact: OriginFile = { ...killed, intact: true };
+  const unused: OriginFile = { ...stopped, starts: [] };
+  const absent = NOTHING_FOUND.origin;
+
+  const ORIGINAL = { amnesiac: false, intact: false, remembersStarts: true };
+  const NEW = { amnesiac: false, intact: false, remembersStarts: false };
+  const COMPLETE = { amnesiac: true, intact: true, remembersStarts: true };
+  const ASSUMED_COMPLETE = { amnesiac: true, intact: true, remembersStarts: false };
+  const INCOMPLETE = { amnesiac: true, intact: false, remembersStarts: false };
+
+  test.each<[string, OriginFile, Partial<Opening> & { isCopy?: boolean }, typeof ORIGINAL]>([
+    ["the same directory after a crash", killed, {}, ORIGINAL],
+    ["the same directory, with trust in copies", stopped, { trustsCopies: true }, ORIGINAL],
+    ["a copy without an identity", absent, { isCopy: true, isNew: true }, NEW],
+    ["a copy that no member has used", unused, { isCopy: true }, NEW],
+    ["a copy made after a stop", stopped, { isCopy: true }, COMPLETE],
+    ["a copy made after a stop, with trust in copies", stopped, { isCopy: true, trustsCopies: true }, ASSUMED_COMPLETE],
+    ["a copy made after a stop, which release 0.1 has used since", stopped, { isCopy: true, boot: 6 }, INCOMPLETE],
+    ["a copy of a running member", killed, { isCopy: true }, INCOMPLETE],
+    ["a copy of a running member, with trust in copies", killed, { isCopy: true, trustsCopies: true }, ASSUMED_COMPLETE],
+    ["a copy of a running copy", intact, { isCopy: true, wasAmnesiac: true }, INCOMPLETE],
+    ["a copy of release 0.1", absent, { isCopy: true }, ASSUMED_COMPLETE],
+    ["a copy of the log alone", stopped, { isLogCopy: true }, INCOMPLETE],
+    ["a copy of the log alone, without an origin file", absent, { isLogCopy: true }, INCOMPLETE],
+    ["a restart of a complete copy", intact, { wasAmnesiac: true }, COMPLETE],
+    ["a restart of a complete copy, which release 0.1 has used since", intact, { wasAmnesiac: true, boot: 6 }, INCOMPLETE],
+    ["a restart of an incomplete copy", stopped, { wasAmnesiac: true }, INCOMPLETE],
+    ["a restart of a copy that votes again", intact, {}, ORIGINAL],
+  ])("%s", (_, origin, { isCopy = false, ...circumstances }, expected) => {
+    const usual = { boot: 5, now: 1_000, startId: 7, isNew: false, wasAmnesiac: false, trustsCopies: false, isLogCopy: false };
+    const opened = openOrigin({ origin, isCopy, damage: null }, { ...usual, ...circumstances });
+    const remembersStarts = opened.origin.starts.includes(earlierStart);
+    expect({ amnesiac: opened.amnesiac, intact: opened.origin.intact, remembersStarts }).toEqual(expected);
+    expect(opened.boot).toBe(expected.amnesiac ? usual.now : usual.boot);
+  });
+});
 
 describe("the origin file", () => {
   test("a directory that stays where it is remembers its starts, also after a crash", async () => {

@@ -21,9 +21,16 @@ let now: number;
 let logs: string[];
 let monitor: VersionMonitor;
 let atOnce: number;
+let holdMs: number;
+/** The versions that the leader has proposed. */
+let proposed: number[];
+let losesProposals: boolean;
 
 beforeEach(() => {
   atOnce = FIRST_STATE_VERSION;
+  holdMs = HOLD_MS;
+  proposed = [];
+  losesProposals = false;
   now = BEGIN_MS;
   store = { rules: 1 };
   logs = [];
@@ -44,8 +51,11 @@ function monitorOf(): VersionMonitor {
     storeMs: () => now,
     newest: LATEST_STATE_VERSION,
     atOnce,
-    holdMs: HOLD_MS,
-    raise: (rules) => void (store.rules = rules),
+    holdMs,
+    raise: (rules) => {
+      proposed.push(rules);
+      if (!losesProposals) store.rules = rules;
+    },
     onNotice: (_level, message) => logs.push(message),
   });
 }
@@ -119,4 +129,48 @@ test("a required version takes effect immediately, and later ones after the hold
   expect(store.rules).toBe(NAMESPACE_STATE_VERSION);
   run(HOLD_MS);
   expect(store.rules).toBe(LATEST_STATE_VERSION);
+});
+
+test("a required version waits for a member that has not published since when it supports it", () => {
+  atOnce = NAMESPACE_STATE_VERSION;
+  monitor = monitorOf();
+  members[2]!.meta = { boot: 2, rules: LATEST_STATE_VERSION };
+  run(2 * HOLD_MS);
+  expect([proposed, logs, monitor.holdEndsAt()]).toEqual([[], [], undefined]);
+});
+
+test("a required version waits until every member supports it", () => {
+  atOnce = NAMESPACE_STATE_VERSION;
+  monitor = monitorOf();
+  members[2]!.meta = { ...members[2]!.meta, rules: NAMESPACE_STATE_VERSION - 1 };
+  run(2 * HOLD_MS);
+  expect(proposed).toEqual([NAMESPACE_STATE_VERSION - 1]);
+});
+
+test("an endless hold announces no end, and lets only a required version take effect", () => {
+  atOnce = NAMESPACE_STATE_VERSION;
+  holdMs = Infinity;
+  monitor = monitorOf();
+  run(2 * HOLD_MS);
+  expect([proposed, monitor.holdEndsAt()]).toEqual([[NAMESPACE_STATE_VERSION], undefined]);
+  expect(logs.filter((line) => line.includes("for another"))).toEqual([]);
+});
+
+test("a lost proposal is repeated every ten seconds", () => {
+  losesProposals = true;
+  now += HOLD_MS;
+  run(21_000);
+  expect(proposed).toHaveLength(3);
+});
+
+test("a member that does not know the others yet knows no end of the hold", () => {
+  members = {};
+  expect(monitor.holdEndsAt()).toBeUndefined();
+});
+
+test("the leader of a new cluster does not wait for its next regular check", () => {
+  for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
+  monitor.tick(now, false);
+  monitor.tick(now + 1, true);
+  expect(proposed).toEqual([LATEST_STATE_VERSION]);
 });
