@@ -45,6 +45,10 @@ const CLIENT = [
 /** The lower folders of the client, lowest first. Each may import only those before it, and none of the recipes' folders. */
 const CLIENT_LAYERS = ["wire", "transport", "operations", "keys"];
 
+/** The only file of the API that the console and client/diagnosis may import. It has only types. */
+const REPLY_TYPES = "**/core/api/v1/reply-types.ts";
+const exceptReplyTypes = (pattern: (typeof CLIENT)[number]) => ({ ...pattern, group: [...pattern.group, `!${REPLY_TYPES}`] });
+
 function layerRules(folder: string, index: number): OxlintOverride {
   const allowed = [...CLIENT_LAYERS.slice(0, index), ".."];
   const higher = CLIENT_LAYERS.slice(index + 1).map((name) => `**/${name}/**`);
@@ -186,6 +190,11 @@ export default defineConfig({
     },
     ...CLIENT_LAYERS.map(layerRules),
     {
+      // This folder is not part of the published client.
+      files: ["client/diagnosis/**/*.ts"],
+      rules: { "no-restricted-imports": ["error", { patterns: CLIENT.map(exceptReplyTypes) }] },
+    },
+    {
       files: ["console/*.tsx", "console/{api,pages,state}.ts", "console/{parts,pages}/**"],
       rules: {
         "no-restricted-imports": [
@@ -194,7 +203,7 @@ export default defineConfig({
             patterns: [
               { group: ["node:*"], message: "The console runs in browsers." },
               {
-                group: ["**/core/{api,raft,replica,store,tokens}/**", "**/adapters/**", "**/runtime-*/**"],
+                group: ["**/core/{api,raft,replica,store,tokens}/**", "**/adapters/**", "**/runtime-*/**", `!${REPLY_TYPES}`],
                 message:
                   "The console is a client like any other: it imports client/, its own files, and the byte strings and requests that client/ is made of.",
               },

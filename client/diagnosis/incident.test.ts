@@ -72,7 +72,7 @@ test("the upgrade hold is reported with its end, and with a warning if the upgra
 });
 
 test("services that are down are bad, also those beyond the list, and one that is out of traffic is a warning", () => {
-  const expired = [{ id: "a", expiredAt: SINCE }];
+  const expired = [{ id: "a", address: "10.0.0.7", incarnation: 1, expiredAt: SINCE }];
   const linesOf = (cause: "critical" | "draining"): string[] =>
     incidentLines({ ...REPORT, down: { count: 2, first: [{ service: "web", cause, expired, omitted: 4 }] } })
       .filter(({ found }) => /down|out of traffic|usable/.test(found))
@@ -89,7 +89,13 @@ test("services that are down are bad, also those beyond the list, and one that i
 
 test("only a service that callers ask for is bad", () => {
   const web = { service: "web", cause: "removed", asked: true, since: SINCE, expired: [], omitted: 0 } as const;
-  const preview = { service: "preview", cause: "expired", asked: false, expired: [{ id: "a", expiredAt: SINCE }], omitted: 0 } as const;
+  const preview = {
+    service: "preview",
+    cause: "expired",
+    asked: false,
+    expired: [{ id: "a", address: "10.0.0.7", incarnation: 1, expiredAt: SINCE }],
+    omitted: 0,
+  } as const;
   const unknownServices = { count: 1, first: ["wbe"] };
   const lines = incidentLines({ ...REPORT, downCount: 1, down: { count: 3, first: [web, preview] }, unknownServices }).map(lineText);
   expect(lines.filter((line) => line.includes("service") && !line.includes("api/"))).toEqual([

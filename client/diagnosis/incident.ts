@@ -1,171 +1,36 @@
 /** Formats the report of `GET /v1/incident` as text, for `quorate doctor` and the console's download. It contains names, but no values. */
-import { type StoreSpace, spaceLines } from "./space.ts";
+import type { ItemOf, OfAnyRelease, ReplyOf } from "../../core/api/v1/reply-types.ts";
+import { spaceLines } from "./space.ts";
 
-/** The response of `GET /v1/incident`. Fields that were added after release 0.2 are optional. */
-export interface Incident {
-  readonly state: IncidentState;
-  readonly summary: string;
-  readonly since?: number;
-  readonly works: string;
-  readonly next: readonly string[];
-  readonly members: readonly IncidentMember[];
-  readonly alarms?: readonly { readonly member: string; readonly alarm: string }[];
-  /** The namespace that the report is for. Absent for the default store. */
-  readonly namespace?: string;
-  /** False if the namespace has been neither created nor written. Releases before 0.7 omit it. */
-  readonly namespaceExists?: boolean;
-  /** In the report of the default store. Only administrators get the names. */
-  readonly namespaceAlarms?: readonly {
-    readonly namespace?: string;
-    readonly member: string;
-    readonly alarm: string;
-    readonly since?: number;
-  }[];
-  /** Services without a usable instance. Releases before 0.8 do not look for them. */
-  readonly down?: Listed<DownService>;
-  /** How many of them callers ask for. Releases before 0.9 omit it. */
-  readonly downCount?: number;
-  /** Names that callers keep asking for, and that are not known to have had an instance. */
-  readonly unknownServices?: Listed<string>;
-  /** What was not examined completely. */
-  readonly incomplete?: readonly ("queues" | "topics" | "config" | "services")[];
-  readonly failing?: Listed<{
-    readonly service: string;
-    readonly id: string;
-    readonly status: "warning" | "critical";
-    readonly output: string;
-    readonly since?: number;
-  }>;
-  readonly held?: Listed<{
-    readonly kind: "locks" | "elections" | "rw" | "sem" | "barriers";
-    readonly name: string;
-    readonly owner: string;
-    readonly since: number;
-    readonly waiting: number;
-    readonly deadlock: boolean;
-  }>;
-  readonly still?: Listed<{
-    readonly kind: "queues" | "topics" | "config";
-    readonly name: string;
-    readonly consumer?: string;
-    readonly behind?: number;
-    readonly since?: number;
-  }>;
-  /** Background jobs that have stopped or keep failing. */
-  readonly jobs?: Listed<IncidentJob>;
-  /** Their number in each namespace. Only administrators of the default store get it. */
-  readonly namespaceJobs?: readonly { readonly namespace: string; readonly count: number }[];
-  /** Stores that are nearly full. Releases before 0.10 omit it. */
-  readonly space?: readonly StoreSpace[];
-  /** Queues with dead letters. */
-  readonly deadLetters?: Listed<{ readonly queue: string; readonly count: number }>;
-  /** The namespaces in which something has failed. Absent if the report does not cover other namespaces. */
-  readonly namespaceFailures?: readonly (FailureCounts & { readonly namespace: string })[];
-  /** Apps whose token, or with `onlyJobs` that of their jobs, was revoked with those of the administrator who issued it. */
-  readonly revokedApps?: readonly {
-    readonly name?: string;
-    /** Set if the token belongs to one service of the app. */
-    readonly service?: string;
-    readonly onlyJobs?: boolean;
-    /** A rotation has replaced the revoked token. */
-    readonly replaced?: boolean;
-    /** Nothing has used the revoked token, and it has another one or is idle. */
-    readonly unused?: boolean;
-    /** No job has stopped, and no request was refused. */
-    readonly unconfirmed?: boolean;
-  }[];
-  /** Apps with a token that has ended, is replaced, or expires within 30 days. */
-  readonly expiringApps?: readonly ExpiringApp[];
-  /** Apps whose tokens from before a rotation are still valid. */
-  readonly rotatedApps?: readonly { readonly name?: string; readonly service?: string; readonly expiresAt: number }[];
-  /** When the upgrade hold ends, in milliseconds since 1970. Absent once the upgrade is complete. */
-  readonly upgradeHoldEndsAt?: number;
-  /** Names of reachable members that did not report their settings, backups and leases. */
-  readonly unchecked?: readonly string[];
+type Report = ReplyOf<"GET /v1/incident">;
+
+/** The report of a member of any release. */
+export type Incident = OfAnyRelease<Omit<Report, "down" | "expiringApps">, "alarms" | "time"> & {
+  /** Releases before 0.8 do not look for services without a usable instance. */
+  readonly down?: Listed<DownService> | undefined;
+  readonly expiringApps?: readonly ExpiringApp[] | undefined;
   /** When the report arrived, by the caller's clock. The caller adds it. */
   readonly receivedAt?: number;
-  readonly seenBy: string;
-  readonly time?: number;
-  readonly version: string;
-  readonly commit?: string;
-}
+};
 
-export type IncidentState = "ok" | "warning" | "bad";
+export type IncidentState = Report["state"];
 
-export interface IncidentMember {
-  readonly id: string;
-  readonly name: string;
-  readonly role: "leader" | "follower" | "learner";
-  readonly reachable: boolean;
-  readonly problem?: string;
-  readonly since?: number;
-  readonly version?: string;
-  readonly commit?: string;
-  readonly lag?: number;
-  readonly diskBytes?: number;
-  readonly freeBytes?: number;
-  readonly slowestWriteMs?: number;
-  readonly aheadMs?: number;
-  readonly startedAt?: number;
-  readonly certificates?: readonly {
-    readonly setting: string;
-    readonly subject: string;
-    readonly expiresAt: number;
-    /** Why the member keeps this certificate although its files have changed. */
-    readonly refused?: string | undefined;
-    /** For authorities, the setting with their revocation lists, and when the first of these is due for renewal. */
-    readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
-  }[];
-}
+export type IncidentMember = ItemOf<Report["members"]>;
 
-/** A service without a usable instance. */
-export interface DownService {
-  readonly service: string;
-  /** Whether callers keep asking for it. Releases before 0.9 do not know. */
-  readonly asked?: boolean | undefined;
-  /** Since when it has had no usable instance, if that is known. */
-  readonly since?: number | undefined;
-  readonly cause: "expired" | "critical" | "draining" | "removed";
-  /** The newest first. */
-  readonly expired: readonly { readonly id: string; readonly expiredAt: number }[];
-  /** Number of earlier ones. */
-  readonly omitted: number;
-}
+/** A service without a usable instance. Releases before 0.9 do not know whether callers ask for it. */
+export type DownService = OfAnyRelease<ItemOf<NonNullable<Report["down"]>["first"]>, "asked">;
+
+/** The expired instances and the outages of services. Releases before 0.9 know nothing of callers, and send only the former. */
+export type ServiceRecords = Pick<Records, "services"> & Partial<Records>;
+type Records = ReplyOf<"GET /v1/expired-services">;
 
 /** A token of an app that has ended or ends soon. Releases before 0.9 report neither its cause nor its use. */
-export interface ExpiringApp {
-  readonly name?: string;
-  readonly service?: string;
-  readonly expiresAt: number;
-  readonly cause?: "expiry" | "rotation" | "revocation";
-  readonly use?: "failing" | "refused" | "sent" | "unknown" | "unused";
-  readonly sentAt?: number;
-}
+export type ExpiringApp = OfAnyRelease<ItemOf<Report["expiringApps"]>, "cause" | "use">;
 
-export interface IncidentJob {
-  readonly kind: keyof typeof JOBS;
-  /** null if all jobs of this kind are affected. */
-  readonly name: string | null;
-  readonly problem: string;
-  /** Set if the entry stands for all parts of this queue's job. */
-  readonly queue?: string;
-}
+export type IncidentJob = ItemOf<NonNullable<Report["jobs"]>["first"]>;
 
 /** What has failed in a namespace. */
-export interface FailureCounts {
-  readonly jobs?: number;
-  readonly deadLetters?: number;
-  readonly criticalServices?: number;
-  /** Services without a usable instance that callers ask for. */
-  readonly downServices?: number | undefined;
-  /** Other services whose instances have all expired recently. */
-  readonly expiredServices?: number | undefined;
-  /** Other services whose instances are all out of traffic. */
-  readonly drainedServices?: number | undefined;
-  /** Whether all these jobs and dead letters belong to `defineJobs`. */
-  readonly onlyDefinedJobs?: boolean;
-  readonly revokedToken?: boolean;
-}
+export type FailureCounts = Partial<Omit<ItemOf<Report["namespaceFailures"]>, "namespace">>;
 
 interface Listed<T> {
   readonly count: number;
@@ -369,7 +234,7 @@ export function jobLines({ jobs, deadLetters }: Partial<Incident>): readonly (In
 export function failingNamespaces({
   namespaceFailures,
   namespaceJobs = [],
-}: Partial<Incident>): NonNullable<Incident["namespaceFailures"]> {
+}: Partial<Incident>): readonly (FailureCounts & { readonly namespace: string })[] {
   if (namespaceFailures === undefined) return namespaceJobs.map(({ namespace, count }) => ({ namespace, jobs: count }));
   return namespaceFailures.map((one) => ({ ...one, revokedToken: false })).filter((one) => failuresText(one) !== "");
 }

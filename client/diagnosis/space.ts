@@ -1,16 +1,8 @@
 /** Formats the part of the incident report that says what takes the space of a store. */
+import type { ItemOf, ReplyOf } from "../../core/api/v1/reply-types.ts";
 
 /** A store that is nearly full, or whose idempotency keys are near their limit. */
-export interface StoreSpace {
-  /** Set for another store than that of the report. */
-  readonly namespace?: string;
-  readonly state: "warning" | "bad";
-  readonly summary: string;
-  readonly usedBytes: number;
-  readonly quotaBytes: number;
-  /** The largest first. Commands in `advice` are between backticks. */
-  readonly parts: readonly { readonly what: string; readonly bytes: number; readonly advice: string }[];
-}
+export type StoreSpace = ItemOf<ReplyOf<"GET /v1/incident">["space"]>;
 
 /** @returns text such as `1.5 MiB` */
 export function size(bytes: number): string {

@@ -1,5 +1,6 @@
 /** Cluster events, newest first: leaders, members, locks, configuration, rollouts, queues, services and alarms. */
 import { useState } from "preact/hooks";
+import type { ItemOf, ReplyOf } from "../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../client/client.ts";
 import { type ApiCall, send } from "../api.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
@@ -22,24 +23,11 @@ const NEW_MAX = 1_000;
 /** Every store has these events, even one that no app uses. */
 const CLUSTER_KINDS = new Set(["leader", "member", "alarm"]);
 
-interface Entry {
-  readonly time: number;
-  readonly kind: Kind;
-  readonly name: string;
-  readonly text: string;
-  readonly tone?: "good" | "warn" | "bad";
-  readonly revision?: number;
-  readonly by?: { readonly user?: string; readonly address?: string };
-}
-
-interface Page {
-  readonly entries: readonly Entry[];
-  /** Time cursor for older events. null: there are none. */
-  readonly next: number | null;
-}
+type Page = ReplyOf<"GET /v1/timeline">;
+type Entry = ItemOf<Page["entries"]>;
 
 /** The events loaded so far. */
-interface Known extends Page {
+interface Known extends Pick<Page, "entries" | "next"> {
   /** By the monotonic clock. */
   readonly readMs: number;
 }
@@ -56,7 +44,6 @@ const KINDS = {
   schedule: { title: "Schedules", icon: "schedules" },
   service: { title: "Services", icon: "services" },
 } as const satisfies Readonly<Record<string, { readonly title: string; readonly icon: IconName }>>;
-type Kind = keyof typeof KINDS;
 
 /** Paths: `timeline` and `timeline/NAME`. Query: `kind`. */
 export function Timeline({ rest }: { readonly rest: string }) {

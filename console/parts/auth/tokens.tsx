@@ -1,5 +1,6 @@
 /** Scoped tokens: forms to create and to revoke one, and a button to revoke all. */
 import { useState } from "preact/hooks";
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isScopedToken } from "../../../client/tokens/tokens.ts";
 import { toast } from "../toasts.tsx";
 import { readOnly } from "../../state.ts";
@@ -10,12 +11,7 @@ import { useEntryFields } from "./entry-fields.tsx";
 
 const TTLS = { "15m": "15 minutes", "1h": "1 hour", "12h": "12 hours", "7d": "7 days", "30d": "30 days" };
 
-interface Given {
-  readonly token: string;
-  readonly id: string;
-  /** Milliseconds since 1970. */
-  readonly expiresAt: number;
-}
+type Given = ReplyOf<"POST /v1/tokens">;
 
 export function Tokens() {
   const [given, setGiven] = useState<Given | undefined>(undefined);

@@ -1,5 +1,6 @@
 /** Keys at an earlier revision: folders, and the page of one key with the authors of its changes. */
 import { useState } from "preact/hooks";
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../client/client.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { v3Read, send } from "../../api.ts";
@@ -15,7 +16,7 @@ import { KeyPath } from "../keys/key-path.tsx";
 import { Name, inText } from "../name.tsx";
 import { ReadableKeys } from "../keys/readable-keys.tsx";
 import { KeyDifference } from "./past-changes.tsx";
-import { type By as Author, type Span, pastPath, queryOf } from "./past.ts";
+import { type Span, pastPath, queryOf } from "./past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
@@ -79,10 +80,7 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
   );
 }
 
-interface History {
-  readonly changes: readonly { readonly type: "put" | "delete"; readonly revision: number; readonly time: number; readonly by?: Author }[];
-  readonly compactRevision: number;
-}
+type History = ReplyOf<"GET /v1/history">;
 
 export function PastKey({ span, name }: { readonly span: Span; readonly name: Bytes }) {
   const [reloads, setReloads] = useState(0);

@@ -1,21 +1,13 @@
 /** Requests for earlier states of the store, used by the time machine pages. */
-import { type BytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
+import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
+import { bytesOf } from "../../../client/wire/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { percentOf } from "../../key-value.ts";
 import { currentRoute } from "../../router.tsx";
 
-/** A state, as `GET /v1/revision` describes it. Times are in milliseconds since 1970. */
-export interface Moment {
-  readonly revision: number;
-  readonly time?: number;
-  /** When the next revision was written. Missing for the latest. */
-  readonly until?: number;
-  /** Whether the requested state was earlier and has been compacted. */
-  readonly oldest: boolean;
-  readonly oldestRevision: number;
-  readonly latestRevision: number;
-}
+/** A state of the store. */
+export type Moment = ReplyOf<"GET /v1/revision">;
 
 /** @param at in a form that `momentIn` returns */
 export const momentAt = (at: string, signal?: AbortSignal): Promise<Moment> =>
@@ -42,33 +34,17 @@ export function pastPath(page: string, change: Readonly<Record<string, string | 
   return `past/${page}?${query}`;
 }
 
+type DiffMessage = ReplyOf<"GET /v1/diff">;
+type ChangeMessage = ItemOf<DiffMessage["changes"]>;
+
 /** The author of a change. Only administrators see more than the name. */
-export interface By {
-  readonly user?: string;
-  readonly token?: string;
-  readonly address?: string;
-  readonly requestId?: string;
-}
+export type By = NonNullable<ChangeMessage["by"]>;
 
 /** A key that differs between two states. */
-export interface Change {
+export interface Change extends Omit<ChangeMessage, "key" | "before" | "after"> {
   readonly key: Bytes;
-  readonly change: "created" | "changed" | "deleted";
-  /** Revision and time of the last change. */
-  readonly revision: number;
-  readonly time: number;
-  readonly by?: By;
   readonly before?: Bytes;
   readonly after?: Bytes;
-}
-
-interface DiffMessage {
-  readonly changes: readonly (Omit<Change, "key" | "before" | "after"> & {
-    readonly key: BytesMessage;
-    readonly before?: BytesMessage;
-    readonly after?: BytesMessage;
-  })[];
-  readonly revision: number;
 }
 
 /** A single key, or all keys with a prefix. */

@@ -1,6 +1,7 @@
 /** Finds deleted keys by a part of their names, and restores them. */
 import { useState } from "preact/hooks";
-import { type BytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
+import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
+import { bytesOf } from "../../../client/wire/v1-messages.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { nameSegment, keySegment, shown } from "../../key-value.ts";
@@ -13,17 +14,13 @@ import { Name, inText } from "../name.tsx";
 import { Paged } from "../paged.tsx";
 import { ReadableChanges } from "../history/past-changes.tsx";
 import { readableUnder } from "./readable-ranges.ts";
-import { type By as Author, type Wanted, pastPath, queryOf } from "../history/past.ts";
+import { type Wanted, pastPath, queryOf } from "../history/past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
 
-interface Deletion {
-  readonly key: BytesMessage;
-  readonly revision: number;
-  readonly time: number;
-  readonly by?: Author;
-}
+type Found = ReplyOf<"GET /v1/deletions">;
+type Deletion = ItemOf<Found["deletions"]>;
 
 export function DeletedKeys({ text }: { readonly text: string }) {
   const [typed, setTyped] = useState(text);
@@ -117,10 +114,6 @@ async function readable(): Promise<readonly Wanted[]> {
     return end === prefixEnd(key) ? [{ prefix: key }] : [];
   });
   return found.length === 0 ? [ALL] : found;
-}
-
-interface Found {
-  readonly deletions: readonly Deletion[];
 }
 
 /** A key may have been deleted several times. Only its last value is offered. */

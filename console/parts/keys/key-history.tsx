@@ -1,5 +1,6 @@
 /** Earlier versions of a key, newest first, back to the last compaction, also from before it was deleted. Each can be restored. */
 import { useEffect, useMemo, useState } from "preact/hooks";
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { v3Read, send } from "../../api.ts";
@@ -128,12 +129,8 @@ async function loadEarlier(name: Bytes, before: number, last: KeyValueMessage | 
   }
 }
 
-interface Deletions {
-  readonly deletions: readonly { readonly revision: number }[];
-}
-
 /** Revisions at which the key was deleted, newest first. */
 async function deletionsOf(name: Bytes, signal: AbortSignal): Promise<readonly number[]> {
-  const { deletions } = await send<Deletions>({ method: "GET", path: `/v1/deletions?key=${percentOf(name)}` }, signal);
+  const { deletions } = await send<ReplyOf<"GET /v1/deletions">>({ method: "GET", path: `/v1/deletions?key=${percentOf(name)}` }, signal);
   return deletions.map(({ revision }) => revision);
 }

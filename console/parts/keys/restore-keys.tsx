@@ -2,7 +2,8 @@
  * Restores keys to an earlier revision in one transaction. The dialog previews the changes; the restore fails if one of the keys has
  * changed since.
  */
-import { type BytesMessage, bytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
+import { bytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { shown } from "../../key-value.ts";
@@ -28,10 +29,7 @@ const ACTIONS = {
   keepRecipe: "keep, because it belongs to a lock, a queue or the like",
 } as const;
 
-interface Plan {
-  readonly keys: readonly { readonly key: BytesMessage; readonly action: keyof typeof ACTIONS }[];
-  readonly revision: number;
-}
+type Plan = ReplyOf<"POST /v1/undo">;
 
 interface RestoreKeysProps {
   readonly wanted: Wanted;

@@ -1,10 +1,11 @@
 /** The recent changes of a configuration, from which the user chooses the state to roll back to. */
 import { useState } from "preact/hooks";
+import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { send } from "../../api.ts";
 import { By } from "../by.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
-import { type By as Author, queryOf } from "../history/past.ts";
+import { queryOf } from "../history/past.ts";
 import { Name } from "../name.tsx";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
@@ -16,15 +17,8 @@ const HISTORY_MAX = 1_000;
 const ROWS_STEP = 10;
 const KEYS_SHOWN_MAX = 8;
 
-interface Origin {
-  readonly revision: number;
-  readonly time: number;
-  readonly by?: Author;
-}
-
-interface History {
-  readonly changes: readonly (Origin & { readonly type: "put" | "delete"; readonly key: string | object })[];
-}
+type History = ReplyOf<"GET /v1/history">;
+type Origin = Pick<ItemOf<History["changes"]>, "revision" | "time" | "by">;
 
 /** The changes of one revision. Without keys, it stands for the state before the oldest known change. */
 interface Version extends Origin {

@@ -1,24 +1,13 @@
 /** The messages of a queue as the API lists them, and their parts as text. */
+import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
 
 /** Length of the excerpt of a message body. */
 const SHOWN_MAX = 200;
 
-/** A message in any state. */
-export interface Message {
-  readonly id: string;
-  readonly body: string | { readonly base64: string };
-  readonly deliveries: number;
-  readonly priority: number;
-  readonly reason?: string;
-  /** The error of its last attempt. Only for those who manage the queue. */
-  readonly error?: string;
-  /** Set for a delayed message: when it becomes visible, in milliseconds since 1970. */
-  readonly dueAtMs?: number;
-  /** Set for a message in flight. */
-  readonly consumer?: string;
-  /** Redelivery time, in milliseconds since 1970. */
-  readonly until?: number;
-}
+type Listed<List extends "messages" | "delayed" | "dead" | "flight"> = ItemOf<ReplyOf<`GET /v1/queues/{name}/${List}`>>;
+
+/** A message in any state, with the fields of all lists. */
+export type Message = Listed<"messages"> & Partial<Listed<"delayed"> & Listed<"dead"> & Listed<"flight">>;
 
 /** An ID without its padding. */
 export const idText = (id: string): string => id.replace(/^0+/, "");

@@ -1,16 +1,10 @@
 /** Message counts of all queues. */
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { namesAt } from "./names-of.ts";
 
-export interface QueueState {
-  readonly visible: number;
-  readonly delayed: number;
-  readonly inFlight: number;
-  readonly dead: number;
-  readonly oldestAgeMs: number | null;
-  readonly revision: number;
-}
+export type QueueState = ReplyOf<"GET /v1/queues/{name}">;
 
 /** @param path after `/v1/queues/` */
 export const getQueue = (path: string): ApiCall => ({ method: "GET", path: `/v1/queues/${path}` });

@@ -1,15 +1,11 @@
 /** Which consumers use the newest configuration of each namespace. */
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { namesAt } from "./names-of.ts";
 import { unlessUnknown } from "./queue-states.ts";
 
-export interface Rollout {
-  /** Newest revision. */
-  readonly target: number;
-  /** Revision in use by each consumer. */
-  readonly consumers: Readonly<Record<string, number>>;
-}
+export type Rollout = ReplyOf<"GET /v1/config/{namespace}/rollout">;
 
 /** Prefix of all namespaces and of `config-acks`, which records the revision that each consumer uses. */
 export const CONFIG = utf8Encode("/quorate/config");

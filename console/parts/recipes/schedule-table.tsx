@@ -1,4 +1,5 @@
 /** Schedules with their next and last runs, and the buttons to pause, resume and run them. */
+import type { ItemOf, OfAnyRelease, ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { Confirm } from "../action.tsx";
@@ -7,23 +8,8 @@ import { Table } from "../table.tsx";
 import { duration } from "../units.ts";
 import { When } from "../when.tsx";
 
-/** As in `GET /v1/schedules`. */
-export interface Schedule {
-  readonly name: string;
-  readonly cron?: string;
-  /** In milliseconds. */
-  readonly every?: number;
-  readonly tz?: string;
-  readonly queue: string;
-  /** In milliseconds since 1970. */
-  readonly next: number | null;
-  readonly last: number | null;
-  readonly problem: string | null;
-  /** Releases before 0.4 omit this and `runs`. */
-  readonly paused?: boolean;
-  /** Newest first. */
-  readonly runs?: readonly { readonly at: number; readonly outcome: string }[];
-}
+/** Releases before 0.4 can neither pause a schedule nor list its runs. */
+export type Schedule = OfAnyRelease<ItemOf<ReplyOf<"GET /v1/schedules">>, "paused" | "runs">;
 
 const TONES: Readonly<Record<string, string>> = { finished: "good", failed: "bad", retrying: "warn", skipped: "warn", missed: "warn" };
 

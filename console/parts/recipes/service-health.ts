@@ -1,5 +1,5 @@
 /** The state of each service, from its registered and expired instances and from whether callers ask for it. */
-import { type DownService, isOutage } from "../../../client/diagnosis/incident.ts";
+import { type DownService, type ServiceRecords, isOutage } from "../../../client/diagnosis/incident.ts";
 import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../core/recipes/registry/expired-service.ts";
 import { isUsable, statusesToPick } from "../../../core/recipes/registry/services.ts";
 import type { Instance } from "./instances.ts";
@@ -12,13 +12,6 @@ const WARNINGS = { critical: "unusable", draining: "out of traffic", expired: "e
 
 type Registered = Pick<Instance, "service" | "status" | "weight">;
 type Outage = Pick<DownService, "service" | "since" | "cause">;
-
-/** The response of `GET /v1/expired-services`. Releases before 0.9 know nothing of callers, and omit the optional fields. */
-export interface ServiceRecords {
-  readonly services: readonly ExpiredService[];
-  readonly outages?: readonly Outage[];
-  readonly time?: number;
-}
 
 export interface ServiceHealth<One extends Registered = Instance> {
   readonly name: string;

@@ -1,9 +1,10 @@
 /** What the store remembers of instances besides their keys: which have expired, which services are down, and why each has last failed. */
+import type { ServiceRecords } from "../../../client/diagnosis/incident.ts";
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { segmentOf } from "../../../core/recipes/names.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { type Polled, usePoll } from "../poll.ts";
-import type { ServiceRecords } from "./service-health.ts";
 
 /** A record can change without a change of an instance, and only root could watch it. */
 const RECORDS_EVERY_MS = 2_000;
@@ -35,15 +36,11 @@ export function forgetExpired(name: string): ApiCall {
   return { method: "DELETE", path: `/v1/expired-services/${segmentOf(name)}`, repeatable: true };
 }
 
-interface Timeline {
-  readonly entries: readonly (Partial<PastFailure> & { readonly time: number; readonly instance?: string })[];
-}
-
 /** The last failure of each instance of a service, by its ID, as far as the first page of the timeline reaches. */
 export function useFailures(name: string): ReadonlyMap<string, PastFailure> | undefined {
   const path = `/v1/timeline?kind=service&limit=${EVENTS_MAX}&name=${encodeURIComponent(name)}`;
   const read = async (signal: AbortSignal): Promise<ReadonlyMap<string, PastFailure>> => {
-    const { entries } = await send<Timeline>({ method: "GET", path }, signal);
+    const { entries } = await send<ReplyOf<"GET /v1/timeline">>({ method: "GET", path }, signal);
     const failures = new Map<string, PastFailure>();
     for (const { instance, failure, time } of entries.toReversed())
       if (instance !== undefined && failure !== undefined) failures.set(instance, { failure, time });

@@ -1,5 +1,6 @@
 /** `quorate token`: creates, narrows and revokes scoped tokens, which allow less than their user may do. */
 import type { Command } from "commander";
+import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { revocationOf, throwUnlessEnded } from "../../../../client/tokens/tokens.ts";
 import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
@@ -35,7 +36,7 @@ function create(): Command {
   command.option("--ttl <DURATION>", "time until the token expires", "1h");
   return onCluster<TokenFlags>(command, async ({ cluster, print }, _, { allow, ttl }) => {
     if (allow === undefined) throw new CommandError("missing --allow, for example --allow locks:deploy-*:acquire", EXIT.usage);
-    const reply = await cluster.v1<{ token: string; id: string; expiresAt: number }>("POST", "/v1/tokens", { allow, ttl });
+    const reply = await cluster.v1<ReplyOf<"POST /v1/tokens">>("POST", "/v1/tokens", { allow, ttl });
     print.show({ simple: () => `${reply.token}\n`, json: () => reply });
   });
 }

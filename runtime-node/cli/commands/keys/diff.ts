@@ -1,30 +1,19 @@
 /** `quorate diff`: shows the keys that changed since an earlier state. */
 import type { Command } from "commander";
 import { structuredPatch } from "diff";
+import type { ItemOf, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { visible } from "../../../visible-text.ts";
 import type { Cluster } from "../../connection/cluster.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
-import { type By, timeIn, whoIn } from "./history.ts";
-import { type PastFlags, type Since, type Text, requestFields, lineOf, stateOf, warnIfOldest, withPast } from "./past.ts";
+import { timeIn, whoIn } from "./history.ts";
+import { type PastFlags, type Text, requestFields, lineOf, stateOf, warnIfOldest, withPast } from "./past.ts";
 
-/** As in `GET /v1/diff`. */
-interface Diff {
-  readonly since: Since;
-  readonly changes: readonly Changed[];
-}
+type Diff = ReplyOf<"GET /v1/diff">;
 
-interface Changed {
-  readonly key: Text;
-  readonly change: "created" | "changed" | "deleted";
-  readonly before?: Text;
-  readonly after?: Text;
-  readonly revision: number;
-  readonly time: number;
-  readonly by?: By;
-}
+type Changed = ItemOf<Diff["changes"]>;
 
 interface DiffFlags extends PastFlags {
   readonly until?: string;

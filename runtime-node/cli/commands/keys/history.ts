@@ -1,8 +1,9 @@
 /** `quorate history`: shows who changed a key, and when. */
 import type { Command } from "commander";
+import type { ItemOf, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { type Text, lineOf } from "./past.ts";
+import { lineOf } from "./past.ts";
 import type { Shown } from "../../output/printer.ts";
 
 interface HistoryFlags {
@@ -10,26 +11,9 @@ interface HistoryFlags {
   readonly limit?: string;
 }
 
-/** As in `GET /v1/history`. */
-interface History {
-  readonly changes: readonly Change[];
-}
+type History = ReplyOf<"GET /v1/history">;
 
-interface Change {
-  readonly type: "put" | "delete";
-  readonly key: Text;
-  readonly revision: number;
-  readonly time: number;
-  readonly by?: By;
-}
-
-/** The author of a change. */
-export interface By {
-  readonly user?: string;
-  readonly token?: string;
-  readonly address?: string;
-  readonly requestId?: string;
-}
+type Change = ItemOf<History["changes"]>;
 
 export function command(): Command {
   const command = newCommand("history", "show who has changed a key, and when", [
@@ -62,7 +46,7 @@ function shown(history: History): Shown {
 /** Time of a change. etcd stores no timestamps. */
 export const timeIn = ({ time }: { readonly time: number }): string => (time === 0 ? "in etcd" : new Date(time).toISOString());
 
-export function whoIn({ by }: { readonly by?: By }): string {
+export function whoIn({ by }: Pick<Change, "by">): string {
   if (by === undefined) return "-";
   const { user, token, address, requestId } = by;
   const known = [user, token && `token ${token}`, address && `from ${address}`, requestId && `request ${requestId}`];

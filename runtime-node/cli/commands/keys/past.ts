@@ -1,5 +1,6 @@
 /** Arguments shared by `quorate diff` and `quorate undo`: the keys and the earlier state. */
 import type { Command } from "commander";
+import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { MOMENTS, momentIn } from "../../../../client/diagnosis/moments.ts";
 import { decodeBase64 } from "../../../../core/bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../../../core/bytes/bytes.ts";
@@ -18,10 +19,7 @@ export interface PastFlags {
 export type Text = string | { readonly base64: string };
 
 /** The state that was found. */
-export interface Since {
-  readonly revision: number;
-  readonly oldest: boolean;
-}
+export type Since = ReplyOf<"GET /v1/diff">["since"];
 
 export function withPast(command: Command): Command {
   return command

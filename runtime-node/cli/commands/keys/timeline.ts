@@ -1,10 +1,11 @@
 /** `quorate timeline`: shows cluster events, newest first. */
 import type { Command } from "commander";
+import type { ItemOf, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
-import { type By, whoIn } from "./history.ts";
+import { whoIn } from "./history.ts";
 import { lineOf, stateOf } from "./past.ts";
 
 interface TimelineFlags {
@@ -14,20 +15,9 @@ interface TimelineFlags {
   readonly limit?: string;
 }
 
-/** As in `GET /v1/timeline`. */
-interface Page {
-  readonly entries: readonly Entry[];
-  readonly next: number | null;
-}
+type Page = ReplyOf<"GET /v1/timeline">;
 
-interface Entry {
-  readonly time: number;
-  readonly kind: string;
-  readonly name: string;
-  readonly text: string;
-  readonly revision?: number;
-  readonly by?: By;
-}
+type Entry = ItemOf<Page["entries"]>;
 
 const LIMIT = 100;
 /** Entries in one reply. */

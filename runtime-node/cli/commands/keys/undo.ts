@@ -1,23 +1,18 @@
 /** `quorate undo`: restores keys to an earlier state. */
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
+import type { OfAnyRelease, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { type PastFlags, type Since, type Text, requestFields, bytesIn, lineOf, warnIfOldest, withPast } from "./past.ts";
+import { type PastFlags, requestFields, bytesIn, lineOf, warnIfOldest, withPast } from "./past.ts";
 
 interface UndoFlags extends PastFlags {
   readonly yes?: boolean;
   readonly seen?: string;
 }
 
-/** As in `POST /v1/undo`. */
-interface Undone {
-  readonly since: Since;
-  readonly keys: readonly { readonly key: Text; readonly action: keyof typeof ACTIONS }[];
-  readonly revision: number;
-  /** Missing in the replies of releases before 0.3. */
-  readonly transactions?: number;
-}
+/** Releases before 0.3 do not count the transactions. */
+type Undone = OfAnyRelease<ReplyOf<"POST /v1/undo">, "transactions">;
 
 const ACTIONS = {
   write: "write",

@@ -1,8 +1,8 @@
 /** What the commands for services say about outages and expired instances, and how they remove the latter. */
-import { type DownService, downText, expiredText } from "../../../../client/diagnosis/incident.ts";
+import { type ServiceRecords, downText, expiredText } from "../../../../client/diagnosis/incident.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
-import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
+import { downCauseOf, mayStillBeCalled, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
 import type { Catalogue } from "../../../../core/discovery/instances.ts";
 import { isQuorateError, isReason } from "../../../../core/errors.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
@@ -13,13 +13,6 @@ import { CommandError, NotFoundError } from "../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 
 const PATH = "/v1/expired-services";
-
-/** The response of `GET /v1/expired-services`. Releases before 0.9 know nothing of callers, and omit the optional fields. */
-export interface ServiceRecords {
-  readonly services: readonly ExpiredService[];
-  readonly outages?: readonly Pick<DownService, "service" | "since" | "cause">[];
-  readonly time?: number;
-}
 
 /**
  * Reads the records of the services that the caller may read.
