@@ -170,7 +170,7 @@ const EXCLUSIVE = "test/kubernetes/kubernetes.test.ts";
 /** Browsers, builds and clusters under load. Each needs a core of its own to meet its deadlines. */
 const HEAVY = [
   "test/browser/*.test.ts",
-  "test/console/{console,jobs,keyboard,namespaces,one-connection,outage,partition,push,space,without-quorum}.test.ts",
+  "test/console/{console,jobs,key-editor,keyboard,namespaces,one-connection,outage,partition,push,required-services,space,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
   "test/pack/{pack,prepare,git-install,gateway-in-production,next-app,platform-guides}.test.ts",
   "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
