@@ -218,6 +218,7 @@ export {
   announceService,
   withdrawService,
 } from "./registry/announcement.ts";
+export { type RequireServiceOptions, requireService, retireService, stopRequiringService } from "./registry/service-statements.ts";
 export type { ServiceCheck, Verdict } from "../core/recipes/registry/service-check.ts";
 export {
   type GroupChange,

@@ -50,6 +50,7 @@ import { PoolMember } from "./registry/pool-member.ts";
 import { pickInstance, pickNode } from "./registry/pick.ts";
 import type { RegistrationOptions } from "./registry/registration.ts";
 import { type AnnounceOptions, type AnnouncedService, announceService, withdrawService } from "./registry/announcement.ts";
+import { type RequireServiceOptions, requireService, retireService, stopRequiringService } from "./registry/service-statements.ts";
 import { type ServiceFetchOptions, serviceFetch } from "./registry/service-fetch.ts";
 import { registerService } from "./registry/services.ts";
 import {
@@ -216,6 +217,9 @@ export class FullClient extends Client {
       announce: (name: string, id: string, info: AnnouncedService, options?: AnnounceOptions) =>
         announceService(this, name, id, info, options),
       withdraw: (name: string, id: string, secret: string, options?: CallOptions) => withdrawService(this, name, id, secret, options),
+      require: (name: string, options?: RequireServiceOptions) => requireService(this, name, options),
+      stopRequiring: (name: string, options?: CallOptions) => stopRequiringService(this, name, options),
+      retire: (name: string, options?: CallOptions) => retireService(this, name, options),
       /**
        * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL.
        * @example

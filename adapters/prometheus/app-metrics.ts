@@ -33,10 +33,16 @@ export function addDownServices(page: Page, stores: () => AsyncIterable<StoreDow
     }
     return samples;
   });
-  const outageHelp = "1 for each service that callers keep asking this member for, although it has no usable instance.";
+  const outageHelp = "1 for each service without a usable instance that is required, or that callers keep asking this member for.";
   page.labelled("gauge", "quorate_service_outage", outageHelp, ["name", "namespace"], () =>
     seriesOfStores(stores(), ({ namespace, down }) =>
       down.filter(({ asked }) => asked).map(({ service }) => [{ name: service, namespace: namespaceLabel(namespace) }, 1]),
+    ),
+  );
+  const missingHelp = "How many more usable instances a required service should have, unless it is down.";
+  page.labelled("gauge", "quorate_service_instances_missing", missingHelp, ["name", "namespace"], () =>
+    seriesOfStores(stores(), ({ namespace, short }) =>
+      short.map(({ service, min, usable }) => [{ name: service, namespace: namespaceLabel(namespace) }, min - usable]),
     ),
   );
   page.labelled(

@@ -113,7 +113,7 @@ export function revokedAppLines({ revokedApps = [] }: Partial<Incident>): readon
 /** Such as "5 dead letters, 1 service down". Empty if nothing has failed. */
 export function failuresText(failures: FailureCounts): string {
   const { jobs = 0, deadLetters = 0, criticalServices = 0, revokedToken = false } = failures;
-  const { downServices = 0, expiredServices = 0, drainedServices = 0 } = failures;
+  const { downServices = 0, shortServices = 0, expiredServices = 0, drainedServices = 0 } = failures;
   const counted = (count: number, noun: string, state = ""): string[] =>
     count === 0 ? [] : [`${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}${state}`];
   return [
@@ -122,6 +122,7 @@ export function failuresText(failures: FailureCounts): string {
     ...(jobs === 0 ? [] : [failingJobsText(jobs)]),
     ...counted(deadLetters, "dead letter"),
     ...counted(criticalServices, "service", " with a critical instance"),
+    ...counted(shortServices, "service", " with too few instances"),
     ...counted(expiredServices, "service", " with only expired instances"),
     ...counted(drainedServices, "service", " out of traffic"),
   ].join(", ");
@@ -159,9 +160,25 @@ export function downText(one: Omit<DownService, "service">): string {
   return `${causeText(one)}${one.cause === "expired" ? "" : " or have expired"}: ${expiredText(one)}`;
 }
 
-function downAdvice({ asked, since, cause }: DownService): string {
+/** Names the callers of a service, such as "user shop with token 3f2a from 10.0.0.7, a DNS query". */
+export function callersText(callers: NonNullable<DownService["callers"]>): string {
+  const names = callers.map(({ kind, user, token, address }) => {
+    if (kind !== "request") return kind === "dns" ? "a DNS query" : "a push job";
+    return `${user ? `user ${user}` : "a client"}${token ? ` with token ${token}` : ""}${address ? ` from ${address}` : ""}`;
+  });
+  return names.join(", ");
+}
+
+/** Says why it is an outage that a service has no usable instance, since when, and who has asked for it. */
+export function outageText({ required, since, callers }: Pick<DownService, "required" | "since" | "callers">): string {
   const duration = since === undefined ? "" : `, and it has had no usable instance${began(since)}`;
-  if (asked === true) return `. Callers ask for it${duration}. Provide an instance, or stop the callers`;
+  return `${required ? "It is required" : "Callers ask for it"}${duration}${callers ? `. Last asked by ${callersText(callers)}` : ""}`;
+}
+
+function downAdvice(one: DownService): string {
+  const { asked, cause } = one;
+  const remedies = one.required ? "Provide an instance" : "Provide an instance, stop the callers";
+  if (asked === true) return `. ${outageText(one)}. ${remedies}, or retire it with quorate service remove`;
   if (cause !== "expired") return "";
   const end = asked === false ? ". No caller is known to ask for it, so this warning ends after an hour" : "";
   return `${end}. Start it again, or if it is no longer needed, run quorate service remove with its name`;
@@ -176,6 +193,14 @@ function downLines({ down, downCount }: Partial<Incident>): readonly IncidentLin
   const hasMoreOutages = downCount === undefined ? lines.at(-1)?.state === "bad" : downCount > lines.length;
   const rest = more(down, "services have no usable instance");
   return [...lines, ...rest.map((line): IncidentLine => (hasMoreOutages ? { ...line, state: "bad" } : line))];
+}
+
+/** A line for each required service that has too few instances. */
+export function shortServiceLines({ shortServices }: Partial<Incident>): readonly IncidentLine[] {
+  const lines = (shortServices?.first ?? []).map(({ service, min, usable }): IncidentLine => {
+    return { what: `service ${service}`, state: "warning", found: `has only ${usable} of ${min} required instances` };
+  });
+  return [...lines, ...more(shortServices, "services have too few instances")];
 }
 
 /** One line for the names that callers ask for in vain, if there are any. */
@@ -293,6 +318,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
     ...(incident.space ?? []).flatMap(spaceLines),
     ...versionLines(incident),
     ...downLines(incident),
+    ...shortServiceLines(incident),
     ...unknownServiceLines(incident),
     ...(failing?.first ?? []).map(({ service, id, status, output, since }) => ({
       what: `service ${service}/${id}`,

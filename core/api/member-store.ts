@@ -27,6 +27,7 @@ import { isKnownToBeLong, hasLazyList, listsOf, prepareAll } from "../store/long
 import { checkPrevious } from "./auth/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
+import type { CallerName } from "./usage/service-callers.ts";
 import { serviceOfRange, serviceRequestsOf } from "./usage/service-requests.ts";
 import { WatchReader } from "./watch-reader.ts";
 import type { Scheduler } from "../flow/scheduler.ts";
@@ -77,6 +78,10 @@ function listIn(request: RangeRequest | TxnRequest): RangeRequest | undefined {
 
 export class MemberStore implements Store {
   readonly hasFixedToken = true;
+  /** Names whoever lists a service through this store. */
+  nameCaller: (() => CallerName) | undefined;
+  /** Whether its lists of a service show that someone needs the service. */
+  countsAsCaller = true;
   readonly #member: Member;
   readonly #options: MemberStoreOptions;
   readonly #isForReader: boolean;
@@ -158,7 +163,8 @@ export class MemberStore implements Store {
   /** Every list and pick of a service reads its range, with the permissions of the caller. */
   #recordServiceRequest(request: RangeRequest, exists: boolean): void {
     const segment = request.revision > 0 ? undefined : serviceOfRange(request);
-    if (segment !== undefined) serviceRequestsOf(this.#member.store).add(segment, this.#member.time().dueMs, exists);
+    if (segment === undefined || !this.countsAsCaller) return;
+    serviceRequestsOf(this.#member.store).add(segment, this.#member.time().dueMs, exists, this.nameCaller?.());
   }
 
   #schedule<T>(

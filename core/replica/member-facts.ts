@@ -37,6 +37,8 @@ export interface UnmetDemand {
   readonly isKnown: boolean;
   /** Since when it has had no usable one, if that is known, in milliseconds since 1970. */
   readonly since?: number | undefined;
+  /** Who has last asked for it, as the incident report lists them. Releases before 0.10 omit it. */
+  readonly callers?: unknown;
 }
 
 /** What is known of the use of a token that has ended or ends soon, the worst first. The incident report describes them. */

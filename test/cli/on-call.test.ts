@@ -90,7 +90,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
 
     expect(await admin("service remove orders a")).toMatchObject({ code: 0, stdout: "orders/a is removed\n" });
     expect(await admin("service remove orders")).toMatchObject({ code: 0 });
-    expect(await admin("service remove orders")).toMatchObject({ code: 1, stderr: expect.stringContaining("has no expired instances") });
+    expect(await admin("service remove ordres")).toMatchObject({ code: 1, stderr: expect.stringContaining("no service ordres is known") });
     expect(await linesOf(admin("doctor"), /orders/)).toEqual([]);
   });
 

@@ -30,6 +30,9 @@ const SEVERAL_WITH_ID = [
   "POST /v1/queues/{name}/retries/run",
   "DELETE /v1/queues/{name}/dead",
   "DELETE /v1/expired-services/{name}",
+  "PUT /v1/required-services/{name}",
+  "DELETE /v1/required-services/{name}",
+  "PUT /v1/retired-services/{name}",
   "PUT /v1/barriers/{name}", // if it is closed already, the failed write cannot record the reply
 ];
 

@@ -44,6 +44,7 @@ function common(kind: string, body: unknown): Sample[] {
   ];
 }
 
+const retirementOf = (servicePath: string): string => servicePath.replace("/services/", "/retired-services/");
 const INSTANCE = "/v1/services/{name}/{id}";
 
 const REGISTRATION = "/v1/registrations/{lease}";
@@ -141,6 +142,21 @@ export const REGISTRY_SAMPLES: readonly Sample[] = [
   { method: "PUT", path: `${INSTANCE}/maintenance`, status: 404, request: () => ({ path: `${fresh("services")}/i1/maintenance` }) },
   { method: "GET", path: "/v1/expired-services", status: 200, request: () => ({ path: "/v1/expired-services" }) },
   { method: "DELETE", path: "/v1/expired-services/{name}", status: 204, request: () => ({ path: `${fresh("expired-services")}?id=i1` }) },
+  { method: "PUT", path: "/v1/required-services/{name}", status: 204, request: () => ({ path: `${fresh("required-services")}?min=2` }) },
+  { method: "DELETE", path: "/v1/required-services/{name}", status: 204, request: () => ({ path: fresh("required-services") }) },
+  {
+    method: "PUT",
+    path: "/v1/retired-services/{name}",
+    status: 204,
+    request: async (s) => ({ path: retirementOf(await entered(s, "services", { ...INFO, status: "draining" })) }),
+  },
+  { method: "PUT", path: "/v1/retired-services/{name}", status: 404, request: () => ({ path: fresh("retired-services") }) },
+  {
+    method: "PUT",
+    path: "/v1/retired-services/{name}",
+    status: 409,
+    request: async (s) => ({ path: retirementOf(await entered(s, "services", INFO)) }),
+  },
   { method: "PATCH", path: INSTANCE, status: 410, request: () => ({ path: `${fresh("services")}/i1`, body: {}, headers }) },
   {
     method: "GET",

@@ -8,6 +8,7 @@ import { keysUnder } from "../../recipes/requests.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { type Activity, PAUSE_MS_MAX, extend, extendByStream, newActivity } from "./activity.ts";
+import { type CallerName, type ServiceCaller, lastCallers } from "./service-callers.ts";
 
 const PREFIX = kindPrefix("services");
 /** Names that are known to be services. */
@@ -27,11 +28,20 @@ export class ServiceRequests {
   readonly #known = new Map<Bytes, Activity>();
   /** The least recently requested first. */
   readonly #unknown = new Map<Bytes, Activity>();
+  readonly #callers = new WeakMap<Activity, readonly ServiceCaller[]>();
 
   /** Records a request. @param exists whether it has found any key of the service */
-  add(segment: Bytes, nowMs: number, exists: boolean): void {
+  add(segment: Bytes, nowMs: number, exists: boolean, name?: CallerName): void {
     const activity = this.#known.get(segment) ?? this.#begin(segment, nowMs, exists);
-    if (activity !== undefined) extend(activity, nowMs);
+    if (activity === undefined) return;
+    extend(activity, nowMs);
+    if (name !== undefined) this.#callers.set(activity, lastCallers([{ ...name, time: Math.floor(nowMs) }, ...this.callersOf(segment)]));
+  }
+
+  /** Who has last asked for a service. The owner of a watch is among them, because it reads the list first. */
+  callersOf(segment: Bytes): readonly ServiceCaller[] {
+    const activity = this.#known.get(segment) ?? this.#unknown.get(segment);
+    return (activity && this.#callers.get(activity)) ?? [];
   }
 
   /** Records that a watch is open. A watcher reads the list first, so if that read is forgotten, the watch is older than any record. */

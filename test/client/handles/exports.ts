@@ -51,7 +51,7 @@ const SINGLE_CALLS = `
   releaseCandidature releaseLock releasePermits releaseRw removeGate removeTarget rendezvousMembers reserve resetLimit
   resumeSchedule resumeTarget revokeToken rollBackConfig rotateSecret runSchedule rwState scheduleStatus semaphoreState
   setConfigSchema setCounter setGate setLimit setQueue setRetention setSemaphoreLimit setSubscription setTarget takeFromLimit
-  targetAttempts targetSecret taskState transferElection withdrawService
+  targetAttempts targetSecret taskState transferElection withdrawService requireService retireService stopRequiringService
 `;
 
 export const NOT_LONG_LIVED: readonly string[] = [CLIENTS_AND_ADAPTERS, WITHOUT_REQUESTS, SINGLE_CALLS].flatMap((names) =>

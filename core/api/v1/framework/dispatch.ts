@@ -29,6 +29,7 @@ import { checkTxnsSize, limitFields } from "./long-txns.ts";
 import { withMissingGrant } from "./missing-grant.ts";
 import { decodeBytes } from "./percent.ts";
 import { GUARD, GuardedStore } from "./guarded-store.ts";
+import { callerNameOf } from "../../usage/service-callers.ts";
 import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { hasSerializable } from "./openapi.ts";
 import { BYTES, type LazyOperation, type Operation } from "./operation.ts";
@@ -215,6 +216,7 @@ export class Dispatcher {
     const services = this.#services;
     const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
+    store.nameCaller = () => callerNameOf(caller, request);
     const member = operation.repeat === "command" ? writer : allowed;
     const context = { store: operation.group.wrapStore?.(store, services.host) ?? store, host: services.host };
     return new CheckedCall({

@@ -75,7 +75,7 @@ function routeRequirements({ method, path }: Operation, { params, query, body }:
     const registry = (body ?? query) as { readonly kind: string; readonly name: string };
     return verbRequirements(registry.kind, registry.name, lastVerbOf(registry.kind));
   }
-  if (kind === "expired-services") return verbRequirements("services", name, "register");
+  if (kind.endsWith("-services")) return verbRequirements("services", name, "register");
   if (KINDS[kind] === undefined) return [];
   const route = `${method} ${[kind, ...rest].join("/")}`;
   const verb = ROUTE_VERBS.find(([pattern]) => pattern.test(route))?.[1] ?? lastVerbOf(kind);

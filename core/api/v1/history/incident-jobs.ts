@@ -75,8 +75,8 @@ export async function reportJobs(
   for (const store of services.namespaceServices()) {
     const found = { namespace: store.namespace!, ...(await countFailures(store, peers, ofLeader(store))) };
     if (found.jobs > 0) namespaceJobs.push({ namespace: found.namespace, count: found.jobs });
-    const { deadLetters, criticalServices, downServices = 0, expiredServices = 0, drainedServices = 0 } = found;
-    const count = found.jobs + deadLetters + criticalServices + downServices + expiredServices + drainedServices;
+    const { deadLetters, criticalServices, downServices = 0, shortServices = 0, expiredServices = 0, drainedServices = 0 } = found;
+    const count = found.jobs + deadLetters + criticalServices + downServices + shortServices + expiredServices + drainedServices;
     if (count > 0 || found.revokedToken) namespaceFailures.push(found);
   }
   return { ...own, namespaceFailures, ...(namespaceJobs.length > 0 && { namespaceJobs }) };

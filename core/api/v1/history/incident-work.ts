@@ -24,9 +24,10 @@ import { MemberStore } from "../../member-store.ts";
 import { WaitQueueHistory, participantKey } from "./lock-history.ts";
 import { writtenAt } from "./revisions.ts";
 import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
+import { visibleCallers } from "../../usage/service-callers.ts";
 import type { V1Services } from "../framework/services.ts";
 import { RECORDS_MAX } from "../jobs/expiry-records.ts";
-import { type DownService, type PeerFacts, findServiceProblems } from "../jobs/service-problems.ts";
+import { type DownService, type PeerFacts, type RequiredService, findServiceProblems } from "../jobs/service-problems.ts";
 import { instancesUnder } from "../jobs/service-scans.ts";
 
 /** A client is reported after this long without progress. */
@@ -87,8 +88,10 @@ type Examined = StalledConsumer["kind"] | "services";
 
 export interface Work {
   readonly down: Listed<Omit<DownService, "segment">>;
-  /** Number of those that callers ask for. */
+  /** Number of those that are required, or that callers ask for. */
   readonly downCount: number;
+  /** Other required services with too few usable instances. Absent if there are none. */
+  readonly shortServices?: Listed<Omit<RequiredService, "segment">>;
   /** Names that callers keep asking for, and that are not known to have been a service. Absent if there are none. */
   readonly unknownServices?: Listed<string>;
   /** The kinds that were not examined completely. Absent if all were. */
@@ -106,10 +109,11 @@ export function workOf(services: V1Services, caller: Caller, signal?: AbortSigna
     signal?.throwIfAborted();
     const scan = new Scan(services, caller);
     const [failing, held, still] = [await scan.failing(), await scan.held(), await scan.still()];
-    const [{ down, unknown }, incomplete] = [await scan.down(peers), [...scan.incomplete]];
+    const [{ down, short, unknown }, incomplete] = [await scan.down(peers), [...scan.incomplete]];
     return {
       down: listed(down),
       downCount: down.filter(({ asked }) => asked).length,
+      ...(short.length > 0 && { shortServices: listed(short) }),
       ...(unknown.length > 0 && { unknownServices: listed(unknown) }),
       failing: listed(failing),
       held: listed(held),
@@ -126,6 +130,13 @@ export const listed = <T>(all: readonly T[]): Listed<T> => ({ count: all.length,
 /** Oldest first; unknown times sort first. */
 const bySince = (a: { readonly since?: number }, b: { readonly since?: number }): number => (a.since ?? 0) - (b.since ?? 0);
 
+/** The problems of the services that the caller may read. */
+interface ReadableProblems {
+  readonly down: readonly Omit<DownService, "segment">[];
+  readonly short: readonly Omit<RequiredService, "segment">[];
+  readonly unknown: readonly string[];
+}
+
 class Scan {
   /** The kinds of which a name may have been left out. */
   readonly incomplete = new Set<Examined>();
@@ -141,11 +152,15 @@ class Scan {
     this.#nowMs = services.host.clockMs();
   }
 
-  async down(peers: PeerFacts): Promise<{ readonly down: readonly Omit<DownService, "segment">[]; readonly unknown: readonly string[] }> {
-    const { down, unknown } = await findServiceProblems(this.#services, peers);
+  async down(peers: PeerFacts): Promise<ReadableProblems> {
+    const { down, short, unknown } = await findServiceProblems(this.#services, peers);
+    const { auth } = this.#services.member.store;
     if (down.filter(({ expired }) => expired.length > 0).length >= RECORDS_MAX) this.incomplete.add("services");
     return {
-      down: down.flatMap(({ segment, ...service }) => (this.#mayRead(instancesUnder(segment)) ? [service] : [])),
+      down: down
+        .filter(({ segment }) => this.#mayRead(instancesUnder(segment)))
+        .map(({ segment: _, callers, ...service }) => ({ ...service, callers: visibleCallers(auth, this.#caller, callers) })),
+      short: short.flatMap(({ segment, ...service }) => (this.#mayRead(instancesUnder(segment)) ? [service] : [])),
       unknown: unknown.filter((segment) => this.#mayRead(instancesUnder(segment))).map(nameOfSegment),
     };
   }

@@ -16,7 +16,7 @@ import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { RECORDS_MAX } from "../jobs/expiry-records.ts";
-import { downServiceOut } from "../jobs/service-problems.ts";
+import { downServiceOut, requiredServiceOut } from "../jobs/service-problems.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
 const sinceOut = z.int().optional();
@@ -92,7 +92,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({
     brief: flagParam.describe(
-      "Judge only the cluster, and leave out `down`, `downCount`, `unknownServices`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps`, `revokedApps` and `space`.",
+      "Judge only the cluster, and leave out `down`, `downCount`, `shortServices`, `unknownServices`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps`, `revokedApps` and `space`.",
     ),
   }),
   replies: {
@@ -116,8 +116,11 @@ const incident = operation("GET", "/v1/incident", () => ({
           .array(alarmOut.extend({ namespace: z.string().optional().describe("Only administrators see it."), since: sinceOut }))
           .optional()
           .describe("In the report of the default store: the alarms of namespaces, if there are any."),
-        down: listOf(downServiceOut).optional().describe("Services without a usable instance, first those that callers ask for."),
-        downCount: z.int().optional().describe("How many of them callers ask for."),
+        down: listOf(downServiceOut).optional().describe("Services without a usable instance, first those that are down."),
+        downCount: z.int().optional().describe("How many of them are down, because they are required or callers ask for them."),
+        shortServices: listOf(requiredServiceOut)
+          .optional()
+          .describe("Other required services with too few usable instances, if there are any."),
         unknownServices: listOf(z.string())
           .optional()
           .describe("Names that callers keep asking for, and that are not known to have had an instance, if there are any."),

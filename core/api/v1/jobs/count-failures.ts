@@ -16,7 +16,8 @@ export const failuresOut = z.object({
   jobs: z.int().describe("Jobs that have stopped or keep failing."),
   deadLetters: z.int(),
   criticalServices: z.int().describe("Services with a critical instance."),
-  downServices: z.int().optional().describe("Services without a usable instance that callers ask for, if there are any."),
+  downServices: z.int().optional().describe("Services without a usable instance that are required or asked for, if there are any."),
+  shortServices: z.int().optional().describe("Other required services with too few usable instances, if there are any."),
   expiredServices: z.int().optional().describe("Other services whose instances have all expired within an hour, if there are any."),
   drainedServices: z.int().optional().describe("Other services whose instances are all out of traffic, if there are any."),
   onlyDefinedJobs: z.boolean().describe("Whether all these jobs and dead letters belong to `defineJobs`."),
@@ -29,7 +30,7 @@ export type Failures = Readonly<z.infer<typeof failuresOut>>;
 export async function countFailures(services: V1Services, peers: PeerFacts, ofLeader?: readonly JobProblem[]): Promise<Failures> {
   const { store } = services.member;
   const jobs = onePerJob(await findJobProblems(services, ofLeader));
-  const { down } = await findServiceProblems(services, peers);
+  const { down, short } = await findServiceProblems(services, peers);
   const downServices = down.filter(({ asked }) => asked).length;
   const { expired, draining } = countByCause(down.filter(({ asked }) => !asked));
   return {
@@ -37,6 +38,7 @@ export async function countFailures(services: V1Services, peers: PeerFacts, ofLe
     deadLetters: await countDeadLetters(services),
     criticalServices: await countCriticalServices(services),
     ...(downServices > 0 && { downServices }),
+    ...(short.length > 0 && { shortServices: short.length }),
     ...(expired > 0 && { expiredServices: expired }),
     ...(draining > 0 && { drainedServices: draining }),
     onlyDefinedJobs: [...jobs, ...(await findDeadLetters(services))].every(

@@ -7,6 +7,7 @@ import type { JobProblem } from "./job-problems.ts";
 import type { LeaderJob } from "./leader-job.ts";
 import { PushJob } from "./push-job.ts";
 import type { PushStats } from "./push-stats.ts";
+import { RetirementJob } from "./retirement-job.ts";
 import { ScheduleJob } from "./schedule-job.ts";
 import { SubscriptionJob, type SubscriptionStats } from "./subscription-job.ts";
 
@@ -44,7 +45,8 @@ export function createJobs(services: V1Services, { toleranceMs, hasChecks = true
   const [push, subscriptions] = [new PushJob(services), new SubscriptionJob(services)];
   const checks = hasChecks ? [new HealthCheckJob(services, checkProgress)] : [];
   const authors = [new AuthorJob(services, "subscription"), new AuthorJob(services, "target")];
-  const all = [...authors, new ScheduleJob(services, { toleranceMs }), ...checks, new ExpiryJob(services), subscriptions, push];
+  const records = [new ExpiryJob(services), new RetirementJob(services)];
+  const all = [...authors, new ScheduleJob(services, { toleranceMs }), ...checks, ...records, subscriptions, push];
   return {
     all,
     tick: () => all.forEach((job) => job.tick()),

@@ -28,7 +28,9 @@ export function contextAs(
  * @throws QuorateError permissionDenied, with a message that can be shown as the `problem`
  */
 export function contextOfAuthor(services: V1Services, author: Author): RecipeContext {
-  return { store: new MemberStore(memberOfAuthor(services, author), services), host: services.host };
+  const store = new MemberStore(memberOfAuthor(services, author), services);
+  store.nameCaller = () => ({ kind: "job", user: author.by || undefined });
+  return { store, host: services.host };
 }
 
 /** The member behind `contextOfAuthor`, for local reads. @throws QuorateError permissionDenied */

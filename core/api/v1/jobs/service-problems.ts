@@ -1,6 +1,7 @@
 /**
  * Judges the services of a store, for the incident report, the metrics and the console. A service is down if it has no usable instance while
- * callers keep asking any member for it. Without callers, it is at most a warning. Checks no permission of the caller.
+ * it is required, or while callers keep asking any member for it. Otherwise it is at most a warning, and a retired one is not even that.
+ * Checks no permission of the caller.
  */
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
@@ -8,15 +9,21 @@ import { nameOfSegment } from "../../../recipes/names.ts";
 import { DOWN_CAUSES, type DownCause, downCauseOf, recentLosses } from "../../../recipes/registry/expired-service.ts";
 import { isUsable } from "../../../recipes/registry/services.ts";
 import type { MemberFacts, UnmetDemand } from "../../../replica/member-facts.ts";
+import { SUSTAINED_MS } from "../../usage/activity.ts";
+import { type ServiceCaller, callersOut, lastCallers } from "../../usage/service-callers.ts";
+import { serviceRequestsOf } from "../../usage/service-requests.ts";
 import type { V1Services } from "../framework/services.ts";
+import { writtenAt } from "../history/revisions.ts";
 import { expiredInstanceOut } from "./expiry-records.ts";
-import { scanServices } from "./service-scans.ts";
+import { type ServiceScan, scanServices } from "./service-scans.ts";
 import { demandReviewOf } from "./unmet-demand.ts";
 
 /** A service without a usable instance, as the incident report lists it. */
 export const downServiceOut = z.object({
   service: z.string(),
-  asked: z.boolean().describe("Whether callers keep asking for it, so that it is down. Otherwise it is a warning."),
+  asked: z.boolean().describe("Whether it is down, because it is required or callers keep asking for it. Otherwise it is a warning."),
+  required: z.boolean().optional().describe("Set if an operator requires it."),
+  callers: callersOut.optional(),
   since: z.int().optional().describe("Since when it has had no usable instance, if that is known, in milliseconds since 1970."),
   cause: z
     .enum(DOWN_CAUSES)
@@ -29,12 +36,23 @@ export const downServiceOut = z.object({
 /** A service without a usable instance. */
 export type DownService = Readonly<z.infer<typeof downServiceOut>> & { readonly segment: Bytes };
 
+/** A service that an operator requires. */
+export const requiredServiceOut = z.object({
+  service: z.string(),
+  min: z.int().describe("The number of usable instances that it should have."),
+  usable: z.int().describe("The number that it has, counted up to `min`."),
+});
+/** A service that an operator requires. */
+export type RequiredService = Readonly<z.infer<typeof requiredServiceOut>> & { readonly segment: Bytes };
+
 /** The result of `findServiceProblems`. */
 export interface ServiceProblems {
   /** The worst first, and among equals the latest. */
   readonly down: readonly DownService[];
   /** The segments of names that callers keep asking for, and that are not known to have been a service. */
   readonly unknown: readonly Bytes[];
+  /** The required services that have too few usable instances, and are not down. */
+  readonly short: readonly RequiredService[];
 }
 
 /** What each other member has reported; undefined for one that has not responded. */
@@ -49,35 +67,74 @@ export function askPeers({ member, factsOf }: Pick<V1Services, "member" | "facts
 /** @param peers default: only the callers of this member count */
 export async function findServiceProblems(services: V1Services, peers: PeerFacts = []): Promise<ServiceProblems> {
   const demand = await demandOf(services, peers);
-  const { registered, lost } = await scanServices(services);
+  const scan = await scanServices(services);
+  const { registered, lost, required, retired } = scan;
   const nowMs = services.host.clockMs();
   const down: DownService[] = [];
   const unknown: Bytes[] = [];
-  for (const segment of new Set([...demand.keys(), ...lost.keys(), ...registered.keys()])) {
+  for (const segment of new Set([...demand.keys(), ...required.keys(), ...lost.keys(), ...registered.keys()])) {
     const instances = registered.get(segment) ?? [];
-    if (instances.some(isUsable)) continue;
+    if (instances.some(isUsable) || retired.has(segment)) continue;
+    const unmet = demand.get(segment) ?? [];
+    const isRequired = required.has(segment);
+    const since = unmet.findLast((one) => one.since !== undefined)?.since ?? (await unusableSince(services, scan, segment));
+    // If the history no longer has the loss, it is not recent.
+    const hasLasted = since === undefined || nowMs - since >= SUSTAINED_MS;
+    if (isRequired && !hasLasted && unmet.length === 0) continue;
+    const asked = isRequired || unmet.length > 0;
     const { instances: all = [], omitted = 0 } = lost.get(segment) ?? {};
-    const unmet = demand.get(segment);
-    const asked = unmet !== undefined;
     const expired = asked ? [...all] : recentLosses(all, nowMs);
-    const cause = downCauseOf(instances, expired) ?? (unmet?.isKnown === true ? "removed" : undefined);
-    const since = unmet?.since ?? (instances.length === 0 ? expired[0]?.expiredAt : undefined);
+    const isKnown = isRequired || unmet.some((one) => one.isKnown);
+    const cause = downCauseOf(instances, expired) ?? (isKnown ? "removed" : undefined);
     const found = { segment, service: nameOfSegment(segment), asked, since, expired, omitted: expired.length === 0 ? 0 : omitted };
-    if (cause !== undefined) down.push({ ...found, cause });
+    if (cause !== undefined)
+      down.push({ ...found, cause, ...(isRequired && { required: true }), callers: callersOf(services, segment, unmet) });
     else if (asked) unknown.push(segment);
   }
-  return { down: down.toSorted((a, b) => rankOf(a) - rankOf(b) || (b.since ?? 0) - (a.since ?? 0)), unknown: unknown.toSorted() };
+  const downSegments = new Set(down.map(({ segment }) => segment));
+  const short = requiredServices(scan).filter(({ segment, usable, min }) => usable < min && !downSegments.has(segment));
+  return { down: down.toSorted((a, b) => rankOf(a) - rankOf(b) || (b.since ?? 0) - (a.since ?? 0)), unknown: unknown.toSorted(), short };
+}
+
+/** The required services, in the order of their keys. */
+export function requiredServices({ required }: ServiceScan): RequiredService[] {
+  return [...required].map(([segment, { min, usable }]) => ({ segment, service: nameOfSegment(segment), min, usable }));
+}
+
+/** Since when a service has had no usable instance; undefined if that is no longer known. */
+async function unusableSince(
+  services: V1Services,
+  { registered, lost, required }: ServiceScan,
+  segment: Bytes,
+): Promise<number | undefined> {
+  const [instances, requirement] = [registered.get(segment) ?? [], required.get(segment)];
+  const expiredAt = lost.get(segment)?.instances[0]?.expiredAt;
+  // The history is not read for the many services that have only expired instances, because a Durable Object pays for each row.
+  if (requirement === undefined && instances.length === 0) return expiredAt;
+  const lostAt = (await demandReviewOf(services).readLosses()).lostAtMs(segment);
+  // Without a loss in the history, none has been usable since any revision that the history has.
+  const revision = requirement?.revision ?? instances.reduce((first, { incarnation }) => Math.min(first, incarnation), Infinity);
+  return lostAt ?? expiredAt ?? writtenAt(services.member.store, revision);
+}
+
+/** The last callers at this member, and at the others where they keep asking. */
+function callersOf({ member }: V1Services, segment: Bytes, unmet: readonly UnmetDemand[]): ServiceCaller[] {
+  const reported = unmet.flatMap(({ callers }) => callersOut.safeParse(callers).data ?? []);
+  const all = [...serviceRequestsOf(member.store).callersOf(segment), ...reported];
+  return lastCallers(all.toSorted((a, b) => b.time - a.time));
 }
 
 function rankOf({ asked, cause }: DownService): number {
   return asked ? -1 : ["critical", "expired", "draining"].indexOf(cause);
 }
 
-/** The demand at all members. This member's own counts, unless only another one knows the service. */
-async function demandOf(services: V1Services, peers: PeerFacts): Promise<ReadonlyMap<Bytes, UnmetDemand>> {
+/** The demand at all members. This member's own comes last. */
+async function demandOf(services: V1Services, peers: PeerFacts): Promise<ReadonlyMap<Bytes, readonly UnmetDemand[]>> {
   const ofPeers = peers.flatMap((facts) => facts?.unmetDemand ?? []).filter(({ namespace }) => namespace === services.namespace);
-  const all = [...ofPeers, ...(await demandReviewOf(services).run())];
-  return new Map(all.toSorted((a, b) => Number(a.isKnown) - Number(b.isKnown)).map((one) => [one.segment, one]));
+  const bySegment = new Map<Bytes, readonly UnmetDemand[]>();
+  for (const one of [...ofPeers, ...(await demandReviewOf(services).run())])
+    bySegment.set(one.segment, [...(bySegment.get(one.segment) ?? []), one]);
+  return bySegment;
 }
 
 /** Counts services by their cause. */

@@ -11,13 +11,23 @@ import { hasKeys, readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { EXPIRY_RECORDS, type ExpiryRecord, parseRecord, segmentOfRecord } from "./expiry-records.ts";
 import { cached } from "./failure-scans.ts";
+import { REQUIREMENTS, RETIREMENTS, minOf, readStatements } from "./service-statements.ts";
 
 /** The keys of all services. */
 export const SERVICES: KeyRange = keysUnder(kindPrefix("services"));
 /** Small, because the first instance of a service is usually enough, and an instance may be large. */
 const PAGE_KEYS = 50;
 
-type Registered = Pick<Instance, "status" | "weight">;
+type Registered = Pick<Instance, "status" | "weight" | "incarnation">;
+
+/** A service that an operator requires. */
+export interface Requirement {
+  readonly min: number;
+  /** Its usable instances, counted up to `min`. */
+  readonly usable: number;
+  /** Revision since which it is required. */
+  readonly revision: number;
+}
 
 /** What the store holds of its services, by the segment of their name. */
 export interface ServiceScan {
@@ -25,6 +35,8 @@ export interface ServiceScan {
   readonly registered: ReadonlyMap<Bytes, readonly Registered[]>;
   /** The records of those that have had no usable instance since an expiry. */
   readonly lost: ReadonlyMap<Bytes, ExpiryRecord>;
+  readonly required: ReadonlyMap<Bytes, Requirement>;
+  readonly retired: ReadonlySet<Bytes>;
 }
 
 /** The name of the service of a key under `SERVICES`, as it is in the key. */
@@ -55,11 +67,25 @@ export async function hasUsableInstance(
   segment: Bytes,
   isIgnored: (id: string, incarnation: number) => boolean,
 ): Promise<boolean> {
-  const counts = (instance: Instance | undefined): boolean =>
-    instance !== undefined && isUsable(instance) && !isIgnored(instance.id, instance.incarnation);
-  for await (const { kvs } of scanKeys(services, instancesUnder(segment), { limit: PAGE_KEYS }))
-    if (kvs.some((kv) => counts(instanceAt(kv)))) return true;
-  return false;
+  const counts = (instance: Instance): boolean => isUsable(instance) && !isIgnored(instance.id, instance.incarnation);
+  return (await countInstances(services, segment, counts, 1)) > 0;
+}
+
+/** Counts the instances of a service that meet a condition. @param max the count at which it stops */
+export async function countInstances(
+  services: V1Services,
+  segment: Bytes,
+  counts: (instance: Instance) => boolean,
+  max: number,
+): Promise<number> {
+  let count = 0;
+  for await (const { kvs } of scanKeys(services, instancesUnder(segment), { limit: PAGE_KEYS })) {
+    for (const kv of kvs) {
+      const instance = instanceAt(kv);
+      if (instance !== undefined && counts(instance) && ++count === max) return count;
+    }
+  }
+  return count;
 }
 
 /** The records by the segment of their service, without the instances that are registered again. */
@@ -80,11 +106,32 @@ export async function readExpiries(services: V1Services): Promise<ReadonlyMap<By
 export function scanServices(services: V1Services): Promise<ServiceScan> {
   const { store } = services.member;
   // A scan yields first, which would put a scrape of the metrics behind all queued reads.
-  if (!hasKeys(store, SERVICES) && !hasKeys(store, EXPIRY_RECORDS)) return Promise.resolve({ registered: new Map(), lost: new Map() });
-  return cached(services, "services", async () => ({
-    registered: await scanInstances(services),
-    lost: new Map([...(await readExpiries(services))].filter(([, { isDown }]) => isDown)),
-  }));
+  if (![SERVICES, EXPIRY_RECORDS, REQUIREMENTS, RETIREMENTS].some((range) => hasKeys(store, range)))
+    return Promise.resolve({ registered: new Map(), lost: new Map(), required: new Map(), retired: new Set() });
+  return cached(services, "services", async () => {
+    const registered = await scanInstances(services);
+    const records = await readExpiries(services);
+    const retired = new Set<Bytes>();
+    // A leader of a release before 0.10 does not end retirements.
+    for (const [segment, { modRevision }] of await readStatements(services, RETIREMENTS)) {
+      const [present, expired] = [registered.get(segment) ?? [], records.get(segment)?.instances ?? []];
+      const hasReturned = present.some(isUsable) || [...present, ...expired].some(({ incarnation }) => incarnation > modRevision);
+      if (!hasReturned) retired.add(segment);
+    }
+    const lost = new Map([...records].filter(([, { isDown }]) => isDown));
+    return { registered, lost, required: await readRequirements(services), retired };
+  });
+}
+
+async function readRequirements(services: V1Services): Promise<Map<Bytes, Requirement>> {
+  const found = new Map<Bytes, Requirement>();
+  for (const [segment, kv] of await readStatements(services, REQUIREMENTS)) {
+    const min = minOf(kv);
+    if (min === undefined) continue;
+    found.set(segment, { min, usable: await countInstances(services, segment, isUsable, min), revision: kv.createRevision });
+    if (found.size % PAGE_KEYS === 0) await services.scheduler.pause();
+  }
+  return found;
 }
 
 async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Bytes, Registered[]>> {
@@ -97,7 +144,7 @@ async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Byt
       const instance = isDecided(segment) ? undefined : instanceAt(kv);
       if (instance === undefined) continue;
       if (!found.has(segment)) found.set(segment, []);
-      found.get(segment)!.push({ status: instance.status, weight: instance.weight });
+      found.get(segment)!.push({ status: instance.status, weight: instance.weight, incarnation: instance.incarnation });
     }
     if (!more) return found;
     const lastKey = kvs.at(-1)!.key;

@@ -26,6 +26,8 @@ export class DemandReview {
   readonly #usableAt = new WeakMap<Activity, number>();
   #running: Promise<readonly UnmetDemand[]> | undefined;
   #startedMs = -Infinity;
+  /** The last update of the losses. It never rejects. */
+  #updating: Promise<unknown> = Promise.resolve();
 
   constructor(services: V1Services) {
     this.#services = services;
@@ -41,6 +43,14 @@ export class DemandReview {
   tick(): void {
     if (this.#services.monotonicMs() - this.#startedMs < REVIEW_EVERY_MS) return;
     this.run().catch((error: unknown) => this.#services.onInternalError(error));
+  }
+
+  /** Brings the losses up to date with the history. */
+  async readLosses(): Promise<ServiceLosses> {
+    const update = this.#updating.then(() => this.#losses.update(this.#services));
+    this.#updating = update.catch(() => {});
+    await update;
+    return this.#losses;
   }
 
   async #review(): Promise<readonly UnmetDemand[]> {
@@ -59,11 +69,12 @@ export class DemandReview {
       if (isRegistered) requests.markKnown(segment);
       if (!isRegistered || !(await this.#isUsable(segment, activity))) unusable.push([segment, activity]);
     }
-    if (unusable.length > 0) await this.#losses.update(this.#services);
+    if (unusable.length > 0) await this.readLosses();
     this.unmet = unusable.flatMap(([segment, activity]): UnmetDemand[] => {
       if (this.#losses.has(segment) || hasKeys(store, oneKey(recordKey(segment)))) requests.markKnown(segment);
       const since = this.#losses.lostAtMs(segment);
-      return isSustained(activity, nowMs, since) ? [{ segment, isKnown: requests.isKnown(segment), since }] : [];
+      if (!isSustained(activity, nowMs, since)) return [];
+      return [{ segment, isKnown: requests.isKnown(segment), since, callers: requests.callersOf(segment) }];
     });
     return this.unmet;
   }

@@ -1,5 +1,5 @@
 /** What the commands for services say about outages and expired instances, and how they remove the latter. */
-import { type ServiceRecords, downText, expiredText } from "../../../../client/diagnosis/incident.ts";
+import { type ServiceRecords, downText, expiredText, outageText } from "../../../../client/diagnosis/incident.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { downCauseOf, mayStillBeCalled, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
@@ -32,7 +32,8 @@ async function forget(cluster: Cluster, name: string, id?: string): Promise<void
   await cluster.v1("DELETE", `${PATH}/${segmentOf(name)}${id === undefined ? "" : `?id=${encodeURIComponent(id)}`}`);
 }
 
-const removedText = (name: string): string => `the expired instances of ${lineOf(name)} are removed\n`;
+/** The line that confirms a removal. */
+export const removedText = (name: string): string => `the expired instances of ${lineOf(name)} are removed\n`;
 
 /** @param id undefined: all expired instances of the service */
 export async function removeExpired({ cluster, print }: Run, name: string, id: string | undefined): Promise<void> {
@@ -56,7 +57,7 @@ export async function removeAllExpired({ cluster, print, hintAtNamespaces }: Run
     throw new CommandError("this server cannot tell which services callers ask for. Upgrade it, or remove each service by its name");
   const { services: registered } = await listAllServices(cluster.client());
   const expired = services.filter(({ service }) => !registered.has(service));
-  const down = new Set(outages.map(({ service }) => service));
+  const down = new Map(outages.map((outage) => [outage.service, outage]));
   if (expired.length === 0) {
     printError("No service has only expired instances");
     hintAtNamespaces();
@@ -64,8 +65,8 @@ export async function removeAllExpired({ cluster, print, hintAtNamespaces }: Run
   let refused = 0;
   for (const { service: name, instances } of expired) {
     if (down.has(name) || mayStillBeCalled(instances, time)) {
-      const why = down.has(name) ? "ask for it" : "may still be using an instance that expired within five minutes";
-      printError(`${lineOf(name)} is kept, because callers ${why}`);
+      const ofCallers = down.has(name) ? "ask for it" : "may still be using an instance that expired within five minutes";
+      printError(`${lineOf(name)} is kept, because ${down.get(name)?.required === true ? "it is required" : `callers ${ofCallers}`}`);
       continue;
     }
     try {
@@ -82,33 +83,47 @@ export async function removeAllExpired({ cluster, print, hintAtNamespaces }: Run
 }
 
 /**
- * Describes the services that cannot take requests or have lost instances, first those that are down.
+ * Describes the services that cannot take requests, have lost instances or are required, first those that are down.
  * @param name describe only this service, and also those of its expired instances that are no problem
  */
-export function problemLines(registered: Catalogue, { services, outages, time = 0 }: ServiceRecords, name?: string): string[] {
+export function problemLines(registered: Catalogue, all: ServiceRecords, name?: string): string[] {
+  return [...lossLines(registered, all, name), ...statementLines(all, name)];
+}
+
+function lossLines(registered: Catalogue, { services, outages, retired = [], time = 0 }: ServiceRecords, name?: string): string[] {
   const records = new Map(services.map((record) => [record.service, record]));
   const down = new Map(outages?.map((outage) => [outage.service, outage]));
   const names = name === undefined ? new Set([...down.keys(), ...records.keys(), ...registered.keys()]) : [name];
-  return [...names].flatMap((service) => {
-    const [record, outage] = [records.get(service), down.get(service)];
-    const all = record?.instances ?? [];
-    // Without the time of the store, every expiry counts as recent.
-    const recent = recentLosses(all, time);
-    const mentioned = name === undefined && outage === undefined ? recent : all;
-    const omitted = mentioned.length === all.length ? (record?.omitted ?? 0) : 0;
-    const lost = { expired: mentioned.map((one) => ({ ...one, id: lineOf(one.id) })), omitted };
-    const cause = outage?.cause ?? downCauseOf(registered.get(service) ?? [], record?.down === true ? recent : []);
-    const isLossTheCause = cause !== undefined && record?.down === true;
-    const lines: string[] = [];
-    if (cause !== undefined) {
-      const asked = outages && outage !== undefined;
-      const state = downText({ asked, cause, ...lost, ...(!isLossTheCause && { expired: [] }) });
-      lines.push(`${lineOf(service)} is ${state}${outage === undefined ? "" : callersText(outage.since)}`);
-    }
-    if (mentioned.length > 0 && !isLossTheCause) lines.push(`${lineOf(service)} has instances that have expired: ${expiredText(lost)}`);
-    return lines;
-  });
+  return [...names]
+    .filter((service) => !retired.includes(service))
+    .flatMap((service) => {
+      const [record, outage] = [records.get(service), down.get(service)];
+      const all = record?.instances ?? [];
+      // Without the time of the store, every expiry counts as recent.
+      const recent = recentLosses(all, time);
+      const mentioned = name === undefined && outage === undefined ? recent : all;
+      const omitted = mentioned.length === all.length ? (record?.omitted ?? 0) : 0;
+      const lost = { expired: mentioned.map((one) => ({ ...one, id: lineOf(one.id) })), omitted };
+      const cause = outage?.cause ?? downCauseOf(registered.get(service) ?? [], record?.down === true ? recent : []);
+      const isLossTheCause = cause !== undefined && record?.down === true;
+      const lines: string[] = [];
+      if (cause !== undefined) {
+        const asked = outages && outage !== undefined;
+        const state = downText({ asked, cause, ...lost, ...(!isLossTheCause && { expired: [] }) });
+        lines.push(`${lineOf(service)} is ${state}${outage === undefined ? "" : `. ${lineOf(outageText(outage))}`}`);
+      }
+      if (mentioned.length > 0 && !isLossTheCause) lines.push(`${lineOf(service)} has instances that have expired: ${expiredText(lost)}`);
+      return lines;
+    });
 }
 
-const callersText = (since: number | undefined): string =>
-  `. Callers ask for it${since === undefined ? "" : `, and it has had no usable instance since ${new Date(since).toISOString()}`}`;
+function statementLines({ outages = [], required = [], retired = [] }: ServiceRecords, name?: string): string[] {
+  if (name !== undefined && retired.includes(name)) return [`${lineOf(name)} is retired until an instance registers`];
+  const down = new Set(outages.map(({ service }) => service));
+  return required
+    .filter(({ service }) => (name ?? service) === service && !down.has(service))
+    .map(({ service, min, usable }) => {
+      if (usable < min) return `${lineOf(service)} is required, and has only ${usable} of ${min} usable instances`;
+      return `${lineOf(service)} is required${min === 1 ? "" : `, with at least ${min} instances`}`;
+    });
+}

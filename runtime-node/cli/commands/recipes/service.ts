@@ -30,6 +30,7 @@ import type { Shown } from "../../output/printer.ts";
 import { type CheckFlags, checkOf, warnIfUnchecked, withCheckFlags } from "./service-check.ts";
 import { problemLines, readRecords, removeAllExpired, removeExpired } from "./service-expired.ts";
 import { maintenance, printMarks } from "./service-maintenance.ts";
+import { requireCommand, retire } from "./service-statements.ts";
 
 export function command(): Command {
   const group = newCommand("service", "register, list, watch and remove instances of services", [
@@ -38,11 +39,12 @@ export function command(): Command {
     "service list web --status passing",
     "service watch web",
     "service maintenance web web-1   # out of traffic, until --off",
+    "service require web --min 2   # an outage even if nobody asks for it",
     "service remove web web-1",
-    "service remove web   # a retired service whose instances have expired",
-    "service remove --expired   # all such services that nobody asks for",
+    "service remove web   # retire it: no outage, whoever asks for it",
+    "service remove --expired   # all services with only expired instances and no callers",
   ]);
-  for (const part of [register(), list(), watch(), maintenance(), remove()]) group.addCommand(part);
+  for (const part of [register(), list(), watch(), maintenance(), requireCommand(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -121,23 +123,24 @@ const REMOVE_NOTES = `
 This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again.
 To take a running instance out of traffic, use "quorate service maintenance".
 
-A service whose instances have all expired stays listed in the console until it returns, or until you remove them. Callers that have kept
-using these instances then stop.
+Without an ID, the service is retired: it is no longer required, and is not reported as down, whoever asks for it, until an instance registers
+again. Its expired instances are removed, so callers that have kept using them stop. A service with a usable instance is not retired, and only
+loses its expired ones.
 
---expired does this for every service that has no registered instance, except those that callers ask for or that have lost one within five
-minutes. It names the services that you may not change, and then exits with 1.`;
+--expired removes the expired instances of every service that has no registered one, except those that are down or have lost one within five
+minutes. It retires none. It names the services that you may not change, and then exits with 1.`;
 
 function remove(): Command {
-  const command = newCommand("remove", "remove an instance, such as an old deployment, or the expired instances of a service")
+  const command = newCommand("remove", "remove an instance, such as an old deployment, or retire a service")
     .argument("[name]", "name of the service")
-    .argument("[id]", "ID of the instance (default: all that have expired)")
+    .argument("[id]", "ID of the instance (default: retire the service)")
     .option("--expired", "remove all services that have only expired instances and no callers");
   command.withNotes(REMOVE_NOTES);
   return onCluster<{ readonly expired?: boolean }>(command, async (run, [name, id], { expired = false }) => {
     if (expired === (name !== undefined)) throw new CommandError("give either the name of a service or --expired", EXIT.usage);
     if (name === undefined) return removeAllExpired(run);
     const prefix = servicePrefix(name);
-    if (id === undefined) return removeExpired(run, name, undefined);
+    if (id === undefined) return retire(run, name);
     const { cluster, print } = run;
     const client = cluster.client();
     const target = { prefix, id };
@@ -206,8 +209,9 @@ function shownByService(services: Catalogue): Shown {
 const LIST_NOTES = `
 With -w table, the list also has the tags, weight and version of each instance.
 
-Standard error names the services without a usable instance. Such a service is down if callers keep asking for it, and a loop that lists it by
-its name is a caller too. Instances that expired over an hour ago, or whose end was expected, are only mentioned if you give the name.`;
+Standard error names the services without a usable instance. Such a service is down if it is required or callers keep asking for it, and a
+loop that lists it by its name is a caller too. It also names the required services. Retirements, and instances that expired over an hour ago or
+whose end was expected, are only mentioned if you give the name.`;
 
 function list(): Command {
   const command = newCommand("list", "list the instances of a service, or of all");

@@ -70,6 +70,7 @@ import { asReported, isInMaintenance, withMaintenance } from "../../../../recipe
 import { serviceTarget } from "../../../../recipes/registry/registration.ts";
 import { expiredServiceOperations, hasExpired } from "./expired-services.ts";
 import { maintenanceOperations } from "./service-maintenance.ts";
+import { statementOperations } from "./service-statements.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const TTL = "30s";
@@ -270,6 +271,8 @@ const list = operation("GET", "/v1/services/{name}", () => ({
   handle: (call) => {
     const { context, params, query, request, services } = call;
     const { wait: _, format, ...filter } = query;
+    // Prometheus asks for its targets whether or not anyone needs them.
+    call.store.countsAsCaller = format !== "prometheus";
     if (wantsEvents(request)) return eventStream(services, (until) => events(context, params.name, filter, lastEventId(request), until));
     return listReply(call, {
       ...keysOf(params.name, filter),
@@ -413,4 +416,5 @@ export const serviceOperations = [
   leave,
   ...maintenanceOperations,
   ...expiredServiceOperations,
+  ...statementOperations,
 ] as const;
