@@ -33,45 +33,70 @@ export async function prepareRequest(
   given: RequestInit = {},
   options: SendOptions,
 ): Promise<PreparedRequest> {
-  const isUrl = typeof input === "string" || input instanceof URL;
-  // Copying a request is expensive, and only needed to apply options or to take its body.
-  const isUsableAsIs = !isUrl && forbidsBody(input.method) && Object.keys(given).length === 0;
-  const request = isUsableAsIs ? input : newRequest(input, given);
+  const request = requestOf(input, given);
   const { method } = request;
-  const isSafe = isSafeMethod(method);
+  const isRead = isSafeMethod(method);
+  const url = new URL(request.url);
+  const headers = headersToSend(request, url, options.gateway);
+  const signal = given.signal ?? (isUrl(input) ? undefined : input.signal);
+
+  // Other servers drop the body of such a request. workerd keeps it, but its `fetch` fails, which would count against the instance.
+  const dropsBody = options.gateway !== undefined && forbidsBody(method);
+  const upload = dropsBody ? undefined : uploadOf(request, headers, signal);
+  let buffered: ArrayBuffer | null | undefined = null;
+  if (upload) buffered = await upload.buffer(bufferLimit(isRead, headers, options));
+  else if (!forbidsBody(method)) buffered = await request.arrayBuffer(); // Firefox has no `body` on a request
+  const isStreamed = buffered === undefined;
+
+  // The edge runtime of Next.js appends the length of a buffer to this header, and then refuses the result.
+  const runtimeAddsLength = !isStreamed && "EdgeRuntime" in globalThis;
+  if (dropsBody || runtimeAddsLength) headers.delete("content-length");
+  // A gateway reads the mode only after a redirect, because that makes @hono/node-server build a whole `Request`.
+  const redirect = options.gateway ? "manual" : redirectMode(request, isRead);
+  return {
+    url,
+    init: { ...given, method, headers, redirect, body: buffered?.byteLength ? buffered : null },
+    signal,
+    isSafe: isRead && !isStreamed,
+    refusesRedirects: () => request.redirect === "error",
+    upload: isStreamed ? upload : undefined,
+  };
+}
+
+/** The headers of a request, without those that an instance must not get, and with those that a gateway adds. */
+function headersToSend(request: Request, url: URL, gateway: GatewayOptions | undefined): Headers {
   const headers = new Headers(request.headers);
   // In a forwarded request, these describe the previous connection.
   for (const name of ["host", "connection", "keep-alive", "transfer-encoding", "expect"]) headers.delete(name);
-  const url = new URL(request.url);
-  if (options.gateway) forwardHeaders(headers, url.origin === NO_ORIGIN ? undefined : url, options.gateway);
+  if (gateway) forwardHeaders(headers, url.origin === NO_ORIGIN ? undefined : url, gateway);
   else resetAcceptEncoding(headers);
-  // Other servers drop the body of such a request. workerd keeps it, but its `fetch` fails, which would count against the instance.
-  const dropsBody = options.gateway !== undefined && forbidsBody(method);
-  if (dropsBody) headers.delete("content-length");
-  const signal = given.signal ?? (isUrl ? undefined : input.signal);
+  return headers;
+}
+
+function uploadOf({ body }: Request, headers: Headers, signal: AbortSignal | undefined): Upload | undefined {
+  if (!body) return undefined;
   const isLarge = (statedLength(headers) ?? 0) > BUFFERED_BYTES_MAX;
-  // Firefox has no `body` on a request.
-  const upload = !dropsBody && request.body ? new Upload(request.body, signal, isLarge) : undefined;
+  return new Upload(body, signal, isLarge);
+}
+
+/** The size above which a body is streamed. */
+function bufferLimit(isRead: boolean, headers: Headers, options: SendOptions): number {
   // A read may go to two instances at once. But anyone can send a gateway an OPTIONS request of any size.
-  const needsWholeBody = isSafe && options.gateway === undefined;
-  const bytesMax = !needsWholeBody && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
-  const body = forbidsBody(method) && upload === undefined ? null : await (upload?.buffer(bytesMax) ?? request.arrayBuffer());
-  // The edge runtime of Next.js appends the length of a buffer to this header, and then refuses the result.
-  if (body !== undefined && "EdgeRuntime" in globalThis) headers.delete("content-length");
-  // A gateway reads the mode only after a redirect, because that makes @hono/node-server build a whole `Request`.
-  const redirect = options.gateway ? "manual" : redirectMode(request, isSafe);
-  const refusesRedirects = (): boolean => request.redirect === "error";
-  const init = { ...given, method, headers, redirect, body: body?.byteLength ? body : null };
-  const isStreamed = body === undefined;
-  return { url, init, signal, isSafe: isSafe && !isStreamed, refusesRedirects, upload: isStreamed ? upload : undefined };
+  const needsWholeBody = isRead && options.gateway === undefined;
+  return !needsWholeBody && mayStream(headers, options) ? BUFFERED_BYTES_MAX : Infinity;
 }
 
 /** A write does not follow redirects: a connection refused after one would look as if it had not been sent. */
-const redirectMode = ({ redirect }: Request, isSafe: boolean): Request["redirect"] =>
-  isSafe || redirect === "error" ? redirect : "manual";
+const redirectMode = ({ redirect }: Request, isRead: boolean): Request["redirect"] =>
+  isRead || redirect === "error" ? redirect : "manual";
 
-function newRequest(input: string | URL | Request, given: RequestInit): Request {
-  if (typeof input === "string" || input instanceof URL) return new Request(new URL(input, NO_ORIGIN).href, given);
+const isUrl = (input: string | URL | Request): input is string | URL => typeof input === "string" || input instanceof URL;
+
+/** Combines the two arguments of `fetch`. */
+function requestOf(input: string | URL | Request, given: RequestInit): Request {
+  if (isUrl(input)) return new Request(new URL(input, NO_ORIGIN).href, given);
+  // Copying a request is expensive, and only needed to apply options or to take its body.
+  if (forbidsBody(input.method) && Object.keys(given).length === 0) return input;
   try {
     return new Request(input, given);
   } catch (error) {
