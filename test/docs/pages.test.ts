@@ -14,7 +14,7 @@ import { readSettings } from "../../runtime-node/config/config.ts";
 import { run } from "../../runtime-node/main.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
-import { PAGES, type Page, codeBlocks } from "./pages.ts";
+import { PAGES, type Page, TOP_PAGES, codeBlocks } from "./pages.ts";
 import { PAGES_WITH_PROGRAMS, compileAgainstSources } from "./programs.ts";
 
 const at = ({ path }: Page, line: number): string => `${path}:${line}`;
@@ -106,10 +106,10 @@ test("every code block is fenced", () => {
 });
 
 /** The site build checks the links in docs/. */
-test("README.md links to existing files", () => {
-  const { text } = PAGES.find(({ path }) => path === "README.md")!;
+test.each(TOP_PAGES)("%s links to existing files", (page) => {
+  const { text } = PAGES.find(({ path }) => path === page)!;
   const links = [...text.matchAll(/\]\((?!https?:|#)([^)#]+)/g)].map(([, link]) => link!);
-  expect(links.length).toBeGreaterThan(20);
+  expect(links.length).toBeGreaterThan(3);
   expect(links.filter((link) => !existsSync(join(PROJECT_ROOT, link)))).toEqual([]);
 });
 

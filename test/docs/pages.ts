@@ -1,4 +1,4 @@
-/** Loads README.md and the pages in docs/, with their code blocks. */
+/** Loads the pages at the top of the repository and in docs/, with their code blocks. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
@@ -12,8 +12,11 @@ export interface Page {
 
 const names = readdirSync(join(PROJECT_ROOT, "docs"), { recursive: true, encoding: "utf8" }).map(withSlashes);
 
+/** The pages outside docs/, which are not part of the site. */
+export const TOP_PAGES: readonly string[] = ["README.md", "CONTRIBUTING.md", "SECURITY.md"];
+
 export const PAGES: readonly Page[] = [
-  "README.md",
+  ...TOP_PAGES,
   ...names
     .filter((name) => name.endsWith(".md") && !name.startsWith("."))
     .toSorted()
