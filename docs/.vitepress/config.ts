@@ -24,9 +24,9 @@ interface Link {
 /** The pages that take a user from installation to production, in reading order. */
 const MANUAL = [
   "getting-started/installation",
+  "getting-started/quick-start",
   "getting-started/concepts",
   "getting-started/gateway",
-  "getting-started/quick-start",
   "recipes/services",
   "recipes/config",
   "recipes/locks",

@@ -16,9 +16,8 @@ declare global {
     waitUntil(work: Promise<unknown>): void;
   }
   const Deno: { serve(handler: (request: Request) => Promise<Response> | Response): void };
-  /** Of the README's app. */
+  /** Of the quick start's app. */
   const app: Hono;
-  const gateway: Hono;
   const jobs: JobSet;
   function nextInvoice(): Promise<number>;
   /** Of the reader's own program. */

@@ -20,7 +20,6 @@ function nestable(code: string, imports: Set<string>): string {
       for (const name of names.split(",")) if (name.trim() !== "") imports.add(`import { ${type}${name.trim()} } from ${from};`);
       return blank(text);
     })
-    .replace(/^import \w+ from "\.\/gateway\.ts";/gm, "") // the README's, which given.d.ts declares
     .replace(/^import .*?";/gm, (text) => (imports.add(text), ""))
     .replace(/^export default/m, "const defaultExport =")
     .replace(/^export /gm, "")

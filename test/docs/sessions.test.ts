@@ -24,6 +24,7 @@ import { COMMAND_MS, sessionOf, withLongerWait } from "./practice-cluster.ts";
 /** Beginnings of commands that are run elsewhere, and where. A block that has one is left out whole. */
 const ELSEWHERE: Readonly<Record<string, string>> = {
   "npm (ci|test)": ".ci/run, on a clean clone",
+  "node --test": "test/pack/getting-started.ts, in the folder of the quick start",
   "npm run dev": "test/cluster/dev.test.ts",
   "npm run demo:browser": "test/browser",
   "npm run example": "test/examples",

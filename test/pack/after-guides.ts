@@ -1,6 +1,6 @@
-/** The steps that the platform guides describe in prose: adding a job, Ctrl-C, and a deployment, which is made on this machine. */
+/** The steps that the guides describe in prose or link to: tests, adding a job, Ctrl-C, and a deployment, which is made on this machine. */
 import type { Block } from "../../docs/examples/session.ts";
-import { readPage, step } from "./follow-page.ts";
+import { readPage, step, stepsOf } from "./follow-page.ts";
 import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
 import { NEXT_CACHING, save } from "./next-caching.ts";
 
@@ -84,8 +84,20 @@ run_worker_first = ["/store/*", "/jobs", "/signup"]`;
   ];
 }
 
+/** Follows the testing guide with the variables of the running app, whose store its tests must not touch, and then without them. */
+function testQuickStart(): Block[] {
+  const guide = stepsOf(readPage("../guides/testing.md"));
+  return [
+    ...guide,
+    step("npx quorate get last-invoice --print-value-only", "103…"),
+    step("unset QUORATE_URL QUORATE_TOKEN QUORATE_SIGNING_SECRET"),
+    ...guide,
+  ];
+}
+
 /** By the name of the page. */
 export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
+  "quick-start.md": testQuickStart(),
   "gateway.md": [
     step("until curl -fs http://127.0.0.1:8000/orders; do sleep 0.2; done", "…orders from …"),
     step("until curl -fs http://127.0.0.1:8000/prices; do sleep 0.2; done", '…{"tea":3}…'),

@@ -67,9 +67,7 @@ export async function followPage(name: string, { tarballs, command, programs = [
   const portOf = (port: string): string => free[named.indexOf(port)]!;
   const here = (code: string): string => code.replace(PORT, portOf).replaceAll("~/quorate", clone);
   // These pages show their commands first, but tell the reader to save the files before.
-  const ordered = text.includes("quorate dev -- ")
-    ? [...filesOf(text), ...blocksOf(text)]
-    : [...filesOf(text), ...blocksOf(text)].toSorted((a, b) => a.line - b.line);
+  const ordered = text.includes("quorate dev -- ") ? [...filesOf(text), ...blocksOf(text)] : stepsOf(text);
   const blocks = [...ordered.filter(({ code }) => !NOT_TYPED.test(code)), ...after].map(({ code, prints, line }) => ({
     code: here(code).replaceAll('every: "1m"', 'every: "5s"'), // to shorten the wait for the first run
     prints: prints && here(prints),
@@ -110,6 +108,9 @@ export async function followPage(name: string, { tarballs, command, programs = [
     removeTempDir(home);
   }
 }
+
+/** Saves the files of a page and types its commands, in the order in which it shows them. */
+export const stepsOf = (page: string): Block[] => [...filesOf(page), ...blocksOf(page)].toSorted((a, b) => a.line - b.line);
 
 /** The TypeScript and TOML blocks of a page, as commands that save them. */
 function filesOf(page: string): Block[] {

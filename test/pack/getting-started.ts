@@ -1,34 +1,37 @@
 /** The pages of docs/getting-started that begin in an empty folder. Runs as part of pack.test.ts, so that each package is built once. */
 import { describe, expect, test } from "vitest";
-import { type Block, blocksOf, commandsOf } from "../../docs/examples/session.ts";
+import { blocksOf, commandsOf } from "../../docs/examples/session.ts";
 import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
-import { PAGES, codeBlocks } from "../docs/pages.ts";
+import { PAGES, type Page, codeBlocks } from "../docs/pages.ts";
 import { followPage, readPage, step } from "./follow-page.ts";
 import { INSTALL_MS, packedClient, packedServer } from "./install.ts";
-import { save } from "./next-caching.ts";
 import { LARGE_GUIDES, PLATFORM_GUIDES, testGuides } from "./test-guides.ts";
 
-/** Runs the guide's tests without variables, and with those of the running app, whose store they must not touch. */
-function testsOfGuide(): Block[] {
-  const blocks = codeBlocks(PAGES.find(({ path }) => path === "docs/guides/testing.md")!);
-  const run = "node --test --test-reporter=tap app.test.ts";
-  return [
-    save("app.test.ts", blocks.map(({ code }) => code).join("\n")),
-    step(run, "…# pass 4\n# fail 0…"),
-    step(`export $(cat .quorate/.env)\n${run}`, "…# pass 4\n# fail 0…"),
-    step("npx quorate get last-invoice --print-value-only", "1"),
-  ];
-}
+const pageAt = (wanted: string): Page => PAGES.find(({ path }) => path === wanted)!;
+const samplesOf = (path: string): string[] => codeBlocks(pageAt(path)).map(({ code }) => code);
 
 describe("getting started", () => {
   testGuides(FROM_EMPTY_FOLDER.filter((page) => !PLATFORM_GUIDES.includes(page)));
 
-  test("the app of the README works as written, and passes the tests of the testing guide", { timeout: 4 * INSTALL_MS }, () =>
+  test("the app of the README works as written", { timeout: 4 * INSTALL_MS }, () =>
     followPage("../../README.md", {
       tarballs: [packedServer().tarball, packedClient().tarball],
-      after: [step("curl -XPOST http://127.0.0.1:3000/orders", '{"invoice":1}…sending invoice 1…'), ...testsOfGuide()],
+      after: [step("curl -XPOST http://127.0.0.1:3000/orders", '{"invoice":1}…sending invoice 1…')],
     }),
   );
+
+  test("the README has the app of the quick start, and installs it with the same commands", () => {
+    const appOf = (path: string): string[] => samplesOf(path).filter((code) => /^(\/\/ (invoices|app)\.ts|npm init)/.test(code));
+    expect(appOf("README.md")).toHaveLength(3);
+    expect(appOf("README.md")).toEqual(appOf("docs/getting-started/quick-start.md"));
+  });
+
+  test("each sample of the testing guide is a file that the guide runs", () => {
+    const guide = pageAt("docs/guides/testing.md");
+    const samples = codeBlocks(guide).filter(({ language }) => language === "ts");
+    const commands = samples.map(({ code }) => `node --test ${/^\/\/ (\S+)/.exec(code)?.[1]}`);
+    expect(blocksOf(guide.text).map(({ code }) => code)).toEqual(commands);
+  });
 
   test.each(FROM_EMPTY_FOLDER)("%s has no schedule in seconds, which could use up Cloudflare's free plan", (page) => {
     expect(readPage(page)).not.toMatch(/every: "\d+m?s"/);

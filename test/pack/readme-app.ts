@@ -1,9 +1,10 @@
-/** Runs the app of README.md with the README's own files and commands, in the shell of this operating system. A part of smoke.ts. */
+/** Runs the app of README.md with the README's own files and commands, on this operating system. A part of smoke.ts. */
 import assert from "node:assert/strict";
 import { execSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { findBash } from "../../docs/examples/bash.ts";
 import { atEnd } from "../helpers/at-end.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { OWN_GROUP, killTree } from "../helpers/kill-tree.ts";
@@ -25,7 +26,7 @@ export async function checkReadmeApp(folder: string, env: NodeJS.ProcessEnv): Pr
   const start = commands.pop()!;
   for (const command of commands) {
     console.log(`$ ${command}`);
-    execSync(command, { cwd, env: { ...env, npm_config_audit: "false", npm_config_fund: "false" } });
+    execSync(command, { cwd, shell: findBash(), env: { ...env, npm_config_audit: "false", npm_config_fund: "false" } });
   }
 
   console.log(`$ ${start}`);
