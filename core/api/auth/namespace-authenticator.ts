@@ -77,14 +77,23 @@ export class NamespaceAuthenticator extends Authenticator {
 
   /**
    * While the namespace is guarded, the default store checks the password and issues the token. Its other users are refused here, because
-   * a client whose fresh token is refused would log in again and again.
+   * a client whose fresh token is refused would log in again and again. An app also takes one of its tokens as the password of that
+   * token's user, for etcd clients such as CoreDNS, which can only log in.
    * @throws QuorateError permissionDenied, and as `Authenticator.authenticate`
    */
   override async authenticate(name: string, password: string, requester?: Requester): Promise<string> {
     if (!this.#isGuarded) return super.authenticate(name, password, requester);
+    if (await this.#isOwnTokenOf(name, password)) return password;
     const token = await this.#main.authenticator.authenticate(name, password, requester);
     checkAdmin(this.#main.member, { user: name });
     return token;
+  }
+
+  async #isOwnTokenOf(user: string, token: string): Promise<boolean> {
+    const request: Credentials = { header: (name) => (name === "authorization" ? token : undefined) };
+    if (this.#usesMain(request)) return false;
+    await super.prepare(request);
+    return super.callerOf(request).user === user;
   }
 
   override acceptPassword(request: Credentials): Promise<void> {

@@ -24,3 +24,10 @@ test("an invalid name is rejected with the expected format, and a name that is n
   expect(choose("/ns/b/", null, "", new Set(["a"]))).toMatchObject({ status: 404 });
   expect(choose("/ns/a/", null, "", new Set(["a"]))).toMatchObject({ name: "a" });
 });
+
+test("the first of the endpoints that etcd's Go client 3.5.0 sends as its host selects the namespace", () => {
+  for (const endpoints of ["http://a.quorate.example.org:2379", "a.quorate.example.org:2379;b.quorate.example.org:2379"]) {
+    expect(choose("/", null, `#initially=[${endpoints}]`)).toMatchObject({ name: "a" });
+  }
+  expect(choose("/", null, "#initially=[http://10.0.0.1:2379]")).toMatchObject({ name: "default" });
+});

@@ -54,9 +54,12 @@ function baseOf(path: string): string {
   return end < 0 ? path : path.slice(0, end);
 }
 
+/** Instead of a host, etcd's Go client 3.5.0 sends its endpoints, as in `#initially=[http://a:2379;http://b:2379]`. Later ones send the first. */
+const FIRST_ENDPOINT = /^#initially=\[(?:https?:\/\/)?([^;\]/]*)/;
+
 function nameInHost(host: string, suffix: string | null): string | undefined {
   if (suffix === null) return undefined;
-  const bare = host.toLowerCase().replace(/:\d+$/, "");
+  const bare = (FIRST_ENDPOINT.exec(host)?.[1] ?? host).toLowerCase().replace(/:\d+$/, "");
   return bare.endsWith(suffix) ? bare.slice(0, -suffix.length) : undefined;
 }
 

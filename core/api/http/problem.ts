@@ -83,13 +83,16 @@ export function problemOf(error: QuorateError): Problem {
  * @returns other errors unchanged
  */
 export function withCredentialsDetail(error: QuorateError, request: Credentials): QuorateError {
+  const header = request.header("authorization");
+  const hasPassword = /^basic /i.test(header ?? "");
   if (error.reason === "invalidAuthToken" && error.message.endsWith("invalid auth token")) {
-    const causes = "it has expired, was revoked, or belongs to another store or namespace than this address";
+    const causes = hasPassword
+      ? "the password is wrong, or this is an app or a namespace without logins, which accepts only passwords of the default store's administrators"
+      : "it has expired, was revoked, or belongs to another store or namespace than this address";
     return new QuorateError(error.code, error.reason, `${error.message}: ${causes}`, error.details);
   }
   if (error.reason !== "userEmpty") return error;
-  const header = request.header("authorization");
-  if (header !== undefined && !/^basic /i.test(header)) return error;
+  if (header !== undefined && !hasPassword) return error;
   const detail = header === undefined ? "authentication is on, and no credentials were sent" : "the user name or password is wrong";
   return new QuorateError(error.code, error.reason, detail, error.details);
 }

@@ -6,7 +6,9 @@ import { runCommand } from "../../helpers/run-command.ts";
 import { Cluster } from "../../helpers/start-cluster.ts";
 import { QUORATE_SCRIPT } from "../../helpers/start-quorate.ts";
 
-const BLOCKS = codeBlocks(PAGES.find(({ path }) => path === "docs/guides/proxies-and-dns.md")!);
+const PAGE = PAGES.find(({ path }) => path === "docs/guides/proxies-and-dns.md")!;
+export const PAGE_TEXT = PAGE.text;
+const BLOCKS = codeBlocks(PAGE);
 const AS_ROOT = { authorization: `Basic ${btoa("root:root-password")}`, "quorate-secret": "s3cret" };
 
 /** The only code block of the page that contains a text. */

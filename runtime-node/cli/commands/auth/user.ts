@@ -1,7 +1,12 @@
 /** `quorate user`: manages users, their passwords and roles. */
 import type { Command } from "commander";
+import { APP_OWNER_ROLE } from "../../../../core/api/auth/app-namespace.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
+import { ROOT } from "../../../../core/store/auth/auth-store.ts";
+import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Header } from "../../connection/cluster.ts";
+import type { Cluster, Header } from "../../connection/cluster.ts";
+import { namespaceIn } from "../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
@@ -54,6 +59,20 @@ async function newPassword(name: string, interactive: boolean): Promise<string> 
   return typed!;
 }
 
+/** The password has been stored, so a check that fails does not fail the command. */
+async function warnIfApp(cluster: Cluster): Promise<void> {
+  const app = namespaceIn(cluster.settings.endpoints[0]!);
+  if (app === undefined) return;
+  try {
+    const { roles = [] } = await cluster.call<Reply>("auth/user/get", { name: ROOT }, { repeatable: true });
+    if (!roles.includes(APP_OWNER_ROLE)) return;
+    const remedy = `quorate app create ${app} --service NAME --allow GRANT`;
+    printError(`Warning: ${app} is an app, which accepts no passwords of its own users. To give a program a token, run: ${remedy}`);
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+  }
+}
+
 function add(): Command {
   const command = newCommand("add", "add a user").argument("<name[:password]>", "name of the user, with or without the password");
   command.option("--interactive", "prompt for the password", true).option("--no-interactive", "read the password from standard input");
@@ -68,6 +87,7 @@ function add(): Command {
     const password = flags.password === false ? "" : (flags.newUserPassword ?? (await typed()));
     const reply = await cluster.call<Reply>("auth/user/add", { name, password, options: { no_password: flags.password === false } });
     print.show(changed(reply, `User ${name} created`));
+    if (flags.password !== false) await warnIfApp(cluster);
   });
 }
 
@@ -121,6 +141,7 @@ function passwd(): Command {
   return onCluster<PasswordFlags>(command, async ({ cluster, print }, [name], { interactive }) => {
     const password = await newPassword(name!, interactive !== false);
     print.show(changed(await cluster.call<Reply>("auth/user/changepw", { name, password }), "Password updated"));
+    await warnIfApp(cluster);
   });
 }
 
