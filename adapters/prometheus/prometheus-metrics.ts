@@ -47,6 +47,7 @@ export function prometheusMetrics(sources: MetricsSources, closed?: AbortSignal)
   addDisk(page, sources.measures);
   addDiskSpace(page, sources.replica, sources.disk);
   addPeers(page, sources);
+  addMembers(page, sources);
   addHttp(page, sources);
   addGrpc(page, sources);
   addEtcdNames(page, sources);
@@ -165,12 +166,26 @@ function addPeers(page: Page, { peers, peersRefused, raft, replica }: MetricsSou
     "Number of times a member was found to have lost acknowledged entries.",
     () => raft()?.amnesiaTotal ?? 0,
   );
+  page.gauge("quorate_raft_amnesiac", "1 while this member does not vote, because it may have lost acknowledged entries.", () =>
+    raft()?.amnesiac === true ? 1 : 0,
+  );
   page.counter("quorate_raft_protocol_errors_total", "Invalid messages from peers that were dropped.", () => raft()?.protocolErrors ?? 0);
+}
+
+function addMembers(page: Page, { replica }: MetricsSources): void {
   page.labelled("gauge", "quorate_members", "Members of the cluster.", ["kind"], () => {
     const members = replica.members();
     const learners = members.filter(({ learner }) => learner).length;
     return [[{ kind: "voter" }, members.length - learners] as const, [{ kind: "learner" }, learners] as const];
   });
+  // A member that is lost cannot report its own name. A learner that has been added but not started yet is not missed.
+  const infoHelp = "1 for each voter, and for each learner that has started.";
+  page.labelled("gauge", "quorate_member_info", infoHelp, ["kind", "name", "server_id"], () =>
+    replica
+      .members()
+      .filter(({ learner, clientUrls }) => !learner || clientUrls.length > 0)
+      .map(({ id, name, learner }) => [{ kind: learner ? "learner" : "voter", name: name || hexId(id), server_id: hexId(id) }, 1] as const),
+  );
 }
 
 function addHttp(page: Page, { table, listeners, replica }: MetricsSources): void {
