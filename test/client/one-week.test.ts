@@ -157,7 +157,7 @@ interface Row {
 }
 
 function readManual(): Map<string, Row> {
-  const page = readFileSync(new URL("../../docs/operations/deployment.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/reference/limits-and-errors.md", import.meta.url), "utf8");
   const section = page.split(/^#+ /m).find((text) => text.startsWith("What recipes keep"))!;
   const rows = section
     .split("\n")
