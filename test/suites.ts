@@ -93,7 +93,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
     [
       "adapters/durable-object-storage/{costs,sql-version-store,tables}.test.ts",
       "adapters/file-storage/{file-log-storage,mixed-copies,segment-pool,touched-memory}.test.ts",
-      "core/api/v1/{history/incident-work,jobs/expiry-job}.test.ts",
+      "core/api/v1/{history/incident-work,jobs/expiry-job,jobs/service-statements}.test.ts",
       "core/api/v3/watch/watch.test.ts",
       "core/replica/{cluster,wrong-clocks}.test.ts",
       "core/store/{memory-state-storage,old-values,snapshot/snapshot,watch/watch-hub.model}.test.ts",
