@@ -60,6 +60,7 @@ describe("what a start concludes", () => {
     ["the same directory after a crash", killed, {}, ORIGINAL],
     ["the same directory, with trust in copies", stopped, { trustsCopies: true }, ORIGINAL],
     ["a copy without an identity", absent, { isCopy: true, isNew: true }, NEW],
+    ["the same, after a start that took it for a copy", absent, { isCopy: true, isNew: true, wasAmnesiac: true }, INCOMPLETE],
     ["a copy that no member has used", unused, { isCopy: true }, NEW],
     ["a copy made after a stop", stopped, { isCopy: true }, COMPLETE],
     ["a copy made after a stop, with trust in copies", stopped, { isCopy: true, trustsCopies: true }, ASSUMED_COMPLETE],
@@ -80,6 +81,11 @@ describe("what a start concludes", () => {
     const remembersStarts = opened.origin.starts.includes(earlierStart);
     expect({ amnesiac: opened.amnesiac, intact: opened.origin.intact, remembersStarts }).toEqual(expected);
     expect(opened.boot).toBe(expected.amnesiac ? usual.now : usual.boot);
+  });
+
+  test("a tool adds no start", () => {
+    const opening = { boot: 5, now: 1_000, startId: undefined, isNew: false, wasAmnesiac: false, trustsCopies: false, isLogCopy: false };
+    expect(openOrigin({ origin: stopped, isCopy: false, damage: null }, opening).origin.starts).toEqual([earlierStart]);
   });
 });
 

@@ -56,33 +56,65 @@ export interface Opening {
 }
 
 /**
- * Decides whether a member may have forgotten something (core/raft/amnesia.ts).
+ * What a directory is. Each copy is amnesiac: its member may have forgotten something (core/raft/amnesia.ts).
+ *
+ *     provenance        meaning                                                   intact   remembers earlier starts
+ *     original          the member has last used it, or has regained everything   no       yes
+ *     completeCopy      made after a clean stop                                   yes      yes
+ *     assumedComplete   trusted by the operator, or from a release before 0.2     yes      no
+ *     incompleteCopy    any other copy                                            no       no
+ *
+ * The other members refuse a copy that remembers its starts if they have met a later one. Without that claim, all voters have to agree,
+ * and the most complete copy wins.
+ */
+type Provenance = "original" | "completeCopy" | "assumedComplete" | "incompleteCopy";
+
+/**
+ * Decides whether a member may have forgotten something.
  * @param found the result of `readOriginFile`
  * @returns the number of this start, and what to write into the new origin file
  */
 export function openOrigin(
-  { origin, isCopy }: FoundOrigin,
-  { boot, now, startId, isNew, wasAmnesiac, trustsCopies, isLogCopy }: Opening,
+  found: FoundOrigin,
+  opening: Opening,
 ): { readonly boot: number; readonly amnesiac: boolean; readonly origin: OriginFile } {
+  const provenance = provenanceOf(found, opening);
+  const amnesiac = provenance !== "original";
+  const intact = provenance === "completeCopy" || provenance === "assumedComplete";
+  const remembersStarts = provenance === "original" || provenance === "completeCopy";
+
+  const boot = amnesiac ? bootOfCopy(opening) : opening.boot;
+  const starts = remembersStarts ? [...found.origin.starts] : [];
+  if (opening.startId !== undefined) starts.push({ boot, id: opening.startId });
+  return { boot, amnesiac, origin: { boot, starts: starts.slice(-STARTS_MAX), stopped: false, intact } };
+}
+
+function provenanceOf({ origin, isCopy }: FoundOrigin, opening: Opening): Provenance {
+  const hasOriginFile = origin.boot > 0;
   // A directory that no member has used yet, for example a restored one, can be copied to its place.
-  const isUsed = origin.starts.length > 0 || origin.boot === 0;
-  const isCopied = (isCopy || isLogCopy) && !isNew && isUsed;
-  const amnesiac = isCopied || wasAmnesiac;
-  // If the boot number of the identity is higher, a release before 0.2, which does not write this file, has used the directory since.
-  const isCurrent = origin.boot >= boot - 1;
-  // If only the log was copied, the time of the copy is unknown.
-  const isComplete = isCurrent && (isCopied ? isCopy && origin.stopped : origin.intact);
-  // Releases without this file do not note whether they have stopped in order.
-  const mayBeComplete = isCopied && isCopy && origin.boot === 0;
-  const intact = amnesiac && (isComplete || mayBeComplete || trustsCopies);
-  // The other members ignore a boot number that is lower than the last one, and a copy does not know that one. It may have been that of another
-  // copy, so the time decides.
-  const next = !amnesiac ? boot : now > boot ? now : boot + BOOTS_LEAP + ((startId ?? 0) % BOOTS_LEAP);
-  // The others would refuse a copy that claims to remember everything, and of which they have met a later start. With `trustsCopies`, that
-  // does not matter: all voters have to agree, and the most complete copy wins.
-  const known = amnesiac && (!isComplete || trustsCopies) ? [] : origin.starts;
-  const starts = startId === undefined ? known : [...known, { boot: next, id: startId }];
-  return { boot: next, amnesiac, origin: { boot: next, starts: starts.slice(-STARTS_MAX), stopped: false, intact } };
+  const isUnused = opening.isNew || (hasOriginFile && origin.starts.length === 0);
+  const isNewCopy = (isCopy || opening.isLogCopy) && !isUnused;
+  if (!isNewCopy && !opening.wasAmnesiac) return "original";
+  if (opening.trustsCopies) return "assumedComplete";
+
+  // A release before 0.2 raises the boot number of the identity, but leaves the origin file as it is.
+  const isOriginCurrent = origin.boot >= opening.boot - 1;
+  // The copy was noticed at an earlier start, which has recorded whether it is complete.
+  if (!isNewCopy) return isOriginCurrent && origin.intact ? "completeCopy" : "incompleteCopy";
+  // Only the log was copied, at an unknown time.
+  if (!isCopy) return "incompleteCopy";
+  // Releases before 0.2 do not record whether they have stopped cleanly.
+  if (!hasOriginFile) return "assumedComplete";
+  return isOriginCurrent && origin.stopped ? "completeCopy" : "incompleteCopy";
+}
+
+/**
+ * The other members ignore a boot number that is lower than the last one, and a copy does not know that one. It may have been that of another
+ * copy, so the time decides.
+ */
+function bootOfCopy({ boot, now, startId = 0 }: Opening): number {
+  const isClockLate = now <= boot;
+  return isClockLate ? boot + BOOTS_LEAP + (startId % BOOTS_LEAP) : now;
 }
 
 function format({ boot, starts, stopped, intact }: OriginFile, marks: readonly string[]): string {
