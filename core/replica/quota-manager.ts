@@ -55,6 +55,11 @@ type AlarmCommand = Extract<CommandBody, { readonly kind: "alarm" }>;
 const NONE: readonly Alarm[] = [];
 const CHECK_INTERVAL_MS = 1_000;
 
+/** Such commands precede or replace writes that are refused, so any number of them could fill a disk. */
+function beginsRequestRecord(command: CommandBody): boolean {
+  return command.kind === "request" && (command.action === "claim" || command.action === "refuse");
+}
+
 /** Enforces the quota of one keyspace: for this member, and for the cluster while this member leads. */
 export class QuotaManager {
   readonly #options: QuotaManagerOptions;
@@ -89,28 +94,46 @@ export class QuotaManager {
    * @throws QuorateError noSpace
    */
   admit(command: CommandBody, bytes: number): readonly Alarm[] {
-    const { store, alarms, room, isLeading } = this.#options;
-    const isLow = room.majorityLacksDisk;
-    const isAlarmed = store.alarms().length > 0 || this.#pendingAlarms.length > 0;
-    if (!isLow && !isAlarmed && store.sizeBytes() + bytes <= this.#quotaBytes * HISTORY_QUOTA_PART) return NONE;
-    // These precede or replace writes that are refused, so any number of them could fill a disk.
-    const beginsRecord = command.kind === "request" && (command.action === "claim" || command.action === "refuse");
-    if (beginsRecord && (isLow || (isLeading() && this.#mayOtherDiskBeFull()))) throw errNoSpace();
-    if (!mayGrow(command)) return NONE;
-    if (!isLeading()) {
-      // The leader decides about the quota, and raises the alarm. One of a release before 0.10 does not know about the disks of others.
-      if (!isLow || store.isSpaceFreeing(command)) return NONE;
-      throw errNoSpace();
+    const { store, room, isLeading } = this.#options;
+    const lacksDisk = room.majorityLacksDisk;
+    const isFarBelowQuota = store.sizeBytes() + bytes <= this.#quotaBytes * HISTORY_QUOTA_PART;
+    if (isFarBelowQuota && !lacksDisk && !this.#isAlarmed()) return NONE;
+
+    if (beginsRequestRecord(command)) {
+      const mayLackDisk = lacksDisk || (isLeading() && this.#mayOtherDiskBeFull());
+      if (mayLackDisk) throw errNoSpace();
     }
-    const fits = !isLow && this.#freeSpace(bytes, false);
-    if (isAlarmed) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
+    if (!mayGrow(command)) return NONE;
+    if (isLeading()) return this.#admitAsLeader(command, bytes, lacksDisk);
+    // The leader decides about the quota, and raises the alarm. One of a release before 0.10 does not know about the disks of others.
+    if (lacksDisk && !store.isSpaceFreeing(command)) throw errNoSpace();
+    return NONE;
+  }
+
+  /** Like `admit`, for a command that may add data. Raises the alarm if it does not fit. */
+  #admitAsLeader(command: CommandBody, bytes: number, lacksDisk: boolean): readonly Alarm[] {
+    const { store, alarms } = this.#options;
+    const fits = !lacksDisk && this.#freeSpace(bytes, false);
+    if (this.#isAlarmed()) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
     const raised = this.#raised();
     if (fits && raised.length === 0) return NONE;
-    if (store.isSpaceFreeing(command) && this.#mayExceed(bytes, isLow)) return store.rules < 2 ? raised : NONE;
-    if (fits) throw errNoSpace(); // until the alarm is disarmed; in the log, refused writes could fill the disk again
-    const fullDisks = room.isDiskFull ? "the disk is almost full" : "the disks of other members are almost full";
-    alarms.raiseNoSpace(isLow ? fullDisks : "the space quota is exceeded");
+
+    if (store.isSpaceFreeing(command) && this.#mayExceed(bytes, lacksDisk)) {
+      const runsDespiteAlarm = store.rules >= 2;
+      return runsDespiteAlarm ? NONE : raised;
+    }
+    if (!fits) alarms.raiseNoSpace(this.#describeShortage(lacksDisk));
+    // A command that fits is also refused until the alarm is disarmed: in the log, refused writes could fill the disk again.
     throw errNoSpace();
+  }
+
+  #isAlarmed(): boolean {
+    return this.#options.store.alarms().length > 0 || this.#pendingAlarms.length > 0;
+  }
+
+  #describeShortage(lacksDisk: boolean): string {
+    if (!lacksDisk) return "the space quota is exceeded";
+    return this.#options.room.isDiskFull ? "the disk is almost full" : "the disks of other members are almost full";
   }
 
   /**
@@ -178,9 +201,9 @@ export class QuotaManager {
   }
 
   /** Whether a space-freeing transaction may be written although the store is full. */
-  #mayExceed(bytes: number, isLow: boolean): boolean {
+  #mayExceed(bytes: number, lacksDisk: boolean): boolean {
     const { store } = this.#options;
-    if (isLow) return bytes <= SPACE_FREEING_BYTES_MAX;
+    if (lacksDisk) return bytes <= SPACE_FREEING_BYTES_MAX;
     this.#freeSpace(bytes, true);
     return store.sizeInUseBytes() + bytes <= this.#quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
   }

@@ -246,7 +246,7 @@ export class Replica implements Member {
       store: this.#store,
       storeMs: () => this.#time.now().dueMs,
       newest: GENERAL_STATE_VERSION,
-      atOnce: options.namespaces === undefined ? FIRST_STATE_VERSION : NAMESPACE_STATE_VERSION,
+      withoutHold: options.namespaces === undefined ? FIRST_STATE_VERSION : NAMESPACE_STATE_VERSION,
       holdMs: options.upgradeHoldMs ?? Infinity,
       raise: (rules) => this.#background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
       onNotice: options.onNotice,

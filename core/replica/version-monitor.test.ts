@@ -20,14 +20,14 @@ let store: { rules: number };
 let now: number;
 let logs: string[];
 let monitor: VersionMonitor;
-let atOnce: number;
+let withoutHold: number;
 let holdMs: number;
 /** The versions that the leader has proposed. */
 let proposed: number[];
 let losesProposals: boolean;
 
 beforeEach(() => {
-  atOnce = FIRST_STATE_VERSION;
+  withoutHold = FIRST_STATE_VERSION;
   holdMs = HOLD_MS;
   proposed = [];
   losesProposals = false;
@@ -50,7 +50,7 @@ function monitorOf(): VersionMonitor {
     store,
     storeMs: () => now,
     newest: LATEST_STATE_VERSION,
-    atOnce,
+    withoutHold,
     holdMs,
     raise: (rules) => {
       proposed.push(rules);
@@ -123,7 +123,7 @@ test.each<[string, () => void]>([
 });
 
 test("a required version takes effect immediately, and later ones after the hold time", () => {
-  atOnce = NAMESPACE_STATE_VERSION;
+  withoutHold = NAMESPACE_STATE_VERSION;
   monitor = monitorOf();
   run(2_000);
   expect(store.rules).toBe(NAMESPACE_STATE_VERSION);
@@ -132,7 +132,7 @@ test("a required version takes effect immediately, and later ones after the hold
 });
 
 test("a required version waits for a member that has not published since when it supports it", () => {
-  atOnce = NAMESPACE_STATE_VERSION;
+  withoutHold = NAMESPACE_STATE_VERSION;
   monitor = monitorOf();
   members[2]!.meta = { boot: 2, rules: LATEST_STATE_VERSION };
   run(2 * HOLD_MS);
@@ -140,7 +140,7 @@ test("a required version waits for a member that has not published since when it
 });
 
 test("a required version waits until every member supports it", () => {
-  atOnce = NAMESPACE_STATE_VERSION;
+  withoutHold = NAMESPACE_STATE_VERSION;
   monitor = monitorOf();
   members[2]!.meta = { ...members[2]!.meta, rules: NAMESPACE_STATE_VERSION - 1 };
   run(2 * HOLD_MS);
@@ -148,7 +148,7 @@ test("a required version waits until every member supports it", () => {
 });
 
 test("an endless hold announces no end, and lets only a required version take effect", () => {
-  atOnce = NAMESPACE_STATE_VERSION;
+  withoutHold = NAMESPACE_STATE_VERSION;
   holdMs = Infinity;
   monitor = monitorOf();
   run(2 * HOLD_MS);
@@ -172,5 +172,13 @@ test("the leader of a new cluster does not wait for its next regular check", () 
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
   monitor.tick(now, false);
   monitor.tick(now + 1, true);
+  expect(proposed).toEqual([LATEST_STATE_VERSION]);
+});
+
+test("after the hold time, a required version is no separate step", () => {
+  withoutHold = NAMESPACE_STATE_VERSION;
+  monitor = monitorOf();
+  now += HOLD_MS;
+  run(20_000);
   expect(proposed).toEqual([LATEST_STATE_VERSION]);
 });

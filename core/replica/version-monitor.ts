@@ -20,7 +20,7 @@ export interface VersionMonitorOptions {
   /** The newest version that may take effect. */
   readonly newest: number;
   /** Versions up to this one take effect as soon as every member supports them. */
-  readonly atOnce: number;
+  readonly withoutHold: number;
   /** See `ReplicaOptions.upgradeHoldMs`. */
   readonly holdMs: number;
   /** Proposes a newer version in the background. */
@@ -31,6 +31,14 @@ export interface VersionMonitorOptions {
 const CHECK_INTERVAL_MS = 1_000;
 /** Retry interval in case the proposal was lost. */
 const RETRY_MS = 10_000;
+
+/** How far the upgrade to a newer version has come. */
+type Upgrade =
+  /** The members do not all support a newer version. */
+  | { readonly state: "none" }
+  /** They do, but may still return to the earlier release. `endsAtMs` is by the store's clock, and infinite for an endless hold. */
+  | { readonly state: "held"; readonly version: number; readonly endsAtMs: number }
+  | { readonly state: "due"; readonly version: number };
 
 /** Decides when a newer version takes effect, while this member leads. */
 export class VersionMonitor {
@@ -53,32 +61,46 @@ export class VersionMonitor {
     if (!mayBeNew && now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     this.#logRaised();
-    const { consensus, store, storeMs, atOnce, holdMs, raise } = this.#options;
-    const members = consensus.members();
-    const { known, since } = this.#supportedBy(members);
-    const leftMs = since + holdMs - storeMs();
-    const isUrgent = leftMs > 0 && store.rules < Math.min(known, atOnce);
-    const next = isUrgent ? Math.min(known, atOnce) : known;
-    if (!leading || next <= store.rules || now - this.#raisedAt < RETRY_MS || !this.#areRunning(members)) return;
-    if (leftMs > 0 && !(isUrgent && Number.isFinite(since))) return this.#announce(next, leftMs);
-    this.#raisedAt = now;
-    raise(next);
+    if (leading && now - this.#raisedAt >= RETRY_MS) this.#advance(now);
   }
 
   /** See `MemberStatus.upgradeHoldEndsAt`. */
   holdEndsAt(): number | undefined {
     const { consensus, store, newest, holdMs } = this.#options;
     if (store.rules >= newest || holdMs === Infinity) return undefined;
-    const { known, since } = this.#supportedBy(consensus.members());
-    return known > store.rules && since !== ALWAYS && Number.isFinite(since) ? Math.ceil(since + holdMs) : undefined;
+    const support = this.#newerSupport(consensus.members());
+    const isNewCluster = support?.sinceMs === ALWAYS;
+    return support === undefined || isNewCluster ? undefined : Math.ceil(support.sinceMs + holdMs);
   }
 
-  /** The newest version that all members support, and the time since which they do. */
-  #supportedBy(members: readonly ConsensusMember[]): { readonly known: number; readonly since: number } {
-    return {
-      known: Math.min(this.#options.newest, ...members.map(({ meta }) => meta.rules ?? FIRST_STATE_VERSION)),
-      since: Math.max(...members.map(({ meta }) => meta.rulesSince ?? Infinity)),
-    };
+  #advance(now: number): void {
+    const { consensus, raise } = this.#options;
+    const members = consensus.members();
+    const upgrade = this.#upgradeOf(members);
+    if (upgrade.state === "none" || !this.#areRunning(members)) return;
+    if (upgrade.state === "held") return this.#announce(upgrade.version, upgrade.endsAtMs);
+    this.#raisedAt = now;
+    raise(upgrade.version);
+  }
+
+  #upgradeOf(members: readonly ConsensusMember[]): Upgrade {
+    const { store, storeMs, holdMs, withoutHold } = this.#options;
+    const support = this.#newerSupport(members);
+    if (support === undefined) return { state: "none" };
+    const endsAtMs = support.sinceMs + holdMs;
+    if (storeMs() >= endsAtMs) return { state: "due", version: support.version };
+    const exemptVersion = Math.min(support.version, withoutHold);
+    if (exemptVersion > store.rules) return { state: "due", version: exemptVersion };
+    return { state: "held", version: support.version, endsAtMs };
+  }
+
+  /** The newest version that all members support, and the time since which they do; undefined unless it is newer than the active one. */
+  #newerSupport(members: readonly ConsensusMember[]): { readonly version: number; readonly sinceMs: number } | undefined {
+    const { store, newest } = this.#options;
+    const havePublished = members.length > 0 && members.every(({ meta }) => typeof meta.rulesSince === "number");
+    const version = Math.min(newest, ...members.map(({ meta }) => meta.rules ?? FIRST_STATE_VERSION));
+    if (!havePublished || version <= store.rules) return undefined;
+    return { version, sinceMs: Math.max(...members.map(({ meta }) => meta.rulesSince!)) };
   }
 
   /** Whether the start that each member has published is the one that responds. It may have been restarted with an earlier release. */
@@ -91,10 +113,10 @@ export class VersionMonitor {
     });
   }
 
-  #announce(rules: number, leftMs: number): void {
-    if (this.#announced === rules || !Number.isFinite(leftMs)) return;
+  #announce(rules: number, endsAtMs: number): void {
+    if (this.#announced === rules || endsAtMs === Infinity) return;
     this.#announced = rules;
-    const hours = Math.ceil(leftMs / 3_600_000);
+    const hours = Math.ceil((endsAtMs - this.#options.storeMs()) / 3_600_000);
     this.#options.onNotice("info", `members can return to the earlier release for another ${hours} h`, { rules });
   }
 
