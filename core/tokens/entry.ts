@@ -7,7 +7,7 @@ import { type Bytes, EMPTY, ZERO, prefixEnd } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadField } from "../errors.ts";
 import type { KeyRange } from "../store/command.ts";
-import { KINDS, type Kind, type Need, TOKEN_VERBS } from "./verbs.ts";
+import { type Changes, KINDS, type Kind, type Need, TOKEN_VERBS } from "./verbs.ts";
 
 /** A parsed entry. */
 export interface Entry {
@@ -80,27 +80,62 @@ export function textsOf({ kind, name, isWild, verbs, keys }: Entry): string[] {
 }
 
 /** Whether an entry allows an access to all keys with this prefix. */
-export function entryPermits({ name, isWild, verbs, keys }: Entry, need: Need, { text, isKey }: Common): boolean {
-  if (keys === undefined)
-    return verbs.includes(need === "read" ? "read" : "write") && (isWild ? text.startsWith(name) : isKey && text === name);
-  const { recipe, own, acks, dedup, secrets } = keys;
-  if (secrets !== undefined && (isWild ? text.startsWith(secrets) : isKey && text === secrets)) return true;
-  if (dedup !== undefined && text.startsWith(dedup)) return isForDedupRecords(need);
-  const head = text.startsWith(own) ? own : acks !== undefined && text.startsWith(acks) ? acks : undefined;
-  if (head === undefined) return false;
+export function entryPermits(entry: Entry, need: Need, common: Common): boolean {
+  const { name, isWild, verbs, keys } = entry;
+  if (keys === undefined) return verbs.includes(need === "read" ? "read" : "write") && matches(name, isWild, common);
+  if (keys.secrets !== undefined && matches(keys.secrets, isWild, common)) return true;
+  if (keys.dedup !== undefined && common.text.startsWith(keys.dedup)) return isForDedupRecords(need);
+
+  const place = placeOf(keys, isWild, common);
+  if (place === undefined) return false;
+  // A prefix that ends with the name also contains the keys of longer names.
+  if (need === "read") return isWild || place.isKey || place.suffix !== "";
+  for (const verb of verbs) if (allowsChange(keys.recipe.verbs[verb]!, need, place)) return true;
+  return false;
+}
+
+/** Whether the keys are exactly this one or, for an entry with `*`, all begin with it. */
+function matches(key: string, isWild: boolean, { text, isKey }: Common): boolean {
+  return isWild ? text.startsWith(key) : isKey && text === key;
+}
+
+/** Where keys are within the state of a recipe. */
+interface Place {
+  /** Whether they are among the acknowledgements of a configuration, instead of the recipe's own keys. */
+  readonly isInAcks: boolean;
+  /** What follows the recipe's name: nothing, or a slash and more. */
+  readonly suffix: string;
+  readonly isKey: boolean;
+}
+
+/** @returns undefined if the keys belong to another kind or name */
+function placeOf({ own, acks }: RecipeKeys, isWild: boolean, { text, isKey }: Common): Place | undefined {
+  const isInAcks = acks !== undefined && text.startsWith(acks);
+  const head = isInAcks ? acks : own;
+  if (!text.startsWith(head)) return undefined;
   const slash = text.indexOf("/", head.length);
-  const rest = slash < 0 ? "" : text.slice(slash);
-  if (!isWild && text.length - rest.length !== head.length) return false;
-  if (need === "read") return isWild || isKey || rest !== "";
-  for (const verb of verbs) {
-    const changes = recipe.verbs[verb]!;
-    for (const at of Object.keys(changes)) {
-      const isOfAcks = at.startsWith("acks");
-      const tail = isOfAcks ? at.slice("acks".length) : at;
-      if (isOfAcks === (head === acks) && covers(tail, rest, isKey) && (need === "write" || changes[at]!.includes(need))) return true;
-    }
+  const nameEnd = slash < 0 ? text.length : slash;
+  const isLongerName = nameEnd > head.length;
+  if (isLongerName && !isWild) return undefined;
+  return { isInAcks, suffix: text.slice(nameEnd), isKey };
+}
+
+/** @param changes those of one verb */
+function allowsChange(changes: Changes, need: Exclude<Need, "read">, place: Place): boolean {
+  for (const pattern of Object.keys(changes)) {
+    const isAllowedThere = need === "write" || changes[pattern]!.includes(need);
+    if (isAllowedThere && covers(pattern, place)) return true;
   }
   return false;
+}
+
+/** @param pattern a key of `Changes` */
+function covers(pattern: string, { isInAcks, suffix, isKey }: Place): boolean {
+  const isForAcks = pattern.startsWith("acks");
+  if (isForAcks !== isInAcks) return false;
+  const wanted = isForAcks ? pattern.slice("acks".length) : pattern;
+  if (wanted === "/*") return suffix.length > 1 && suffix[1] !== ".";
+  return wanted.endsWith("/") ? suffix.startsWith(wanted) : isKey && suffix === wanted;
 }
 
 /** Recipes read and create dedup records, and never change or delete one. */
@@ -146,12 +181,6 @@ export function commonOf({ key, end }: KeyRange): Common {
   // [ab…, ac): all keys in it begin with ab.
   const isNext = end.length === at + 1 && at < key.length && end.charCodeAt(at) === key.charCodeAt(at) + 1;
   return { text: key.slice(0, isNext ? at + 1 : at) as Bytes, isKey: false };
-}
-
-/** @param tail see `Changes` @param rest what follows the name */
-function covers(tail: string, rest: string, isKey: boolean): boolean {
-  if (tail === "/*") return rest.length > 1 && rest[1] !== ".";
-  return tail.endsWith("/") ? rest.startsWith(tail) : isKey && rest === tail;
 }
 
 const only = (key: string): KeyRange => ({ key: key as Bytes, end: EMPTY });
