@@ -6,7 +6,7 @@ import { VersionBlocks } from "./version-blocks.ts";
 afterEach(() => void vi.restoreAllMocks());
 
 const KEYS = Array.from({ length: 20 }, (_, at) => `key/${at}` as Bytes);
-const isGone = (revision: number): boolean => revision % 37 === 0;
+const isDeletion = (revision: number): boolean => revision % 37 === 0;
 
 /** Writes the number of the revision to all keys, or deletes them. */
 function write(store: MemoryVersionStore, revisions: number, between: () => void = () => {}): void {
@@ -15,7 +15,7 @@ function write(store: MemoryVersionStore, revisions: number, between: () => void
     for (const key of KEYS) store.put(key, "replaced" as Bytes, "0");
     between();
     for (const key of KEYS) {
-      if (isGone(revision)) store.delete(key);
+      if (isDeletion(revision)) store.delete(key);
       else store.put(key, String(revision) as Bytes, "0");
     }
     store.commit(null, 0);
@@ -31,17 +31,20 @@ test("a version is found in a few steps, however many keys have long histories",
   expect(steps.mock.calls.length / (3 * KEYS.length)).toBeLessThan(50);
 });
 
-test("keys that are too long for a map get no skip pointers while their histories are short", () => {
+// Such keys all collide in a map, so one entry for each of them would make every lookup slow.
+test("a key that is too long to be hashed is not put into a map while its history is short", () => {
   const store = new MemoryVersionStore();
   const key = "k".repeat(HASHED_MAX + 1) as Bytes;
   for (let revision = 2; revision < 100; revision++) {
     store.put(key, String(revision) as Bytes, "0");
     store.commit(null, 0);
   }
-  store.get(key, 2);
-  const steps = vi.spyOn(VersionBlocks.prototype, "previous");
-  expect(store.get(key, 2)?.value).toBe("2");
-  expect(steps.mock.calls.length).toBeGreaterThan(90);
+  const insertions = vi.spyOn(Map.prototype, "set");
+  const oldest = store.get(key, 2);
+  const insertedKeys = insertions.mock.calls.map(([inserted]) => inserted as unknown);
+  insertions.mockRestore();
+  expect(oldest?.value).toBe("2");
+  expect(insertedKeys).not.toContain(key);
 });
 
 test("each version is found while others are written, replaced, freed and moved", () => {
@@ -50,7 +53,7 @@ test("each version is found while others are written, replaced, freed and moved"
   const readAll = (): void => {
     for (let revision = Math.max(2, store.compactedRevision); revision <= store.revision; revision++) {
       const value = store.get(KEYS[revision % KEYS.length]!, revision)?.value;
-      if (value !== (isGone(revision) ? undefined : String(revision))) wrong.push({ revision, value, at: store.revision });
+      if (value !== (isDeletion(revision) ? undefined : String(revision))) wrong.push({ revision, value, at: store.revision });
     }
   };
   write(store, 150);

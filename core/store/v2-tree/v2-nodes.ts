@@ -147,42 +147,18 @@ export function hasChildren(source: NodeSource, path: Bytes): boolean {
  * Reads the direct children of a directory. Yields after each slice; the store may be written before the next one.
  * @returns them in byte order of their names, without hidden ones, whose names begin with an underscore
  */
-export function* readChildren(source: ListedSource, path: Bytes, { spend, show }: Reading): Generator<void, readonly V2Node[], void> {
+export function* readChildren(source: ListedSource, path: Bytes, reading: Reading): Generator<void, readonly V2Node[], void> {
   const prefix = directoryKey(path);
-  const end = prefixEnd(prefix);
-  const files: V2Node[] = [];
-  const directories: V2Node[] = [];
-  const shown = (name: string) => name !== "" && name !== "." && name !== ".." && name.charCodeAt(0) !== UNDERSCORE;
-  for (let at: Bytes | undefined = successor(prefix); at !== undefined;) {
-    let next: Bytes | undefined;
-    let isSpent = false;
-    for (const kv of source.store.scan({ key: at, end }, { scanMax: SCAN_MAX })) {
-      isSpent = !isLive(kv) || spend(kv);
-      if (!isLive(kv)) {
-        next = successor(kv.key); // the tombstone only reports the scan's progress
-        break;
-      }
-      const slash = kv.key.indexOf("/", prefix.length);
-      const name = slash < 0 ? kv.key.slice(prefix.length) : kv.key.slice(prefix.length, slash);
-      if (slash < 0) {
-        if (shown(name) && kv.key.length <= IN_TREE_BYTES_MAX) files.push(show(kv));
-        if (!isSpent) continue;
-        next = successor(kv.key);
-        break;
-      }
-      next = prefixEnd(kv.key.slice(0, slash + 1) as Bytes);
-      if (shown(name)) {
-        const child = kv.key.slice(0, slash) as Bytes;
-        const evidence = kv.key.length === slash + 1 ? kv : directoryEvidence(source, child);
-        if (evidence !== undefined) directories.push(directoryNode(source, child, evidence));
-      }
-      break;
-    }
-    if (isSpent) yield;
-    const from = at;
-    assert(next === undefined || next > from, () => `the listing of ${path} goes back from ${from} to ${next}`);
-    at = next;
+  const children: Children = { prefix, end: prefixEnd(prefix), files: [], directories: [] };
+  let from = successor(prefix);
+  for (;;) {
+    const stop = scanChildren(source, from, reading, children);
+    if (stop === undefined) break;
+    assertAdvances(path, from, stop.next);
+    if (stop.endsSlice) yield;
+    from = stop.next;
   }
+  const { files, directories } = children;
   if (directories.length === 0) return files;
   // "/a-b/" sorts before "/a/", so the directories may not be in the order of their names.
   const all = merged(files, yield* sortInSlices(directories, (a, b) => (a.path < b.path ? -1 : 1)));
@@ -191,6 +167,60 @@ export function* readChildren(source: ListedSource, path: Bytes, { spend, show }
     assert(wrong === undefined, () => `${wrong?.path} is listed twice, or out of order`);
   });
   return all;
+}
+
+/** The children of a directory that have been found so far. Its keys begin with `prefix`, and sort before `end`. */
+interface Children {
+  readonly prefix: Bytes;
+  readonly end: Bytes;
+  readonly files: V2Node[];
+  readonly directories: V2Node[];
+}
+
+/** Where a scan has stopped before the end of its directory. */
+interface ScanStop {
+  /** The key at which the next scan begins. */
+  readonly next: Bytes;
+  readonly endsSlice: boolean;
+}
+
+/**
+ * Adds children until the slice ends, or until a subdirectory is found, whose content the next scan skips.
+ * @returns undefined at the end of the directory
+ */
+function scanChildren(source: ListedSource, from: Bytes, { spend, show }: Reading, children: Children): ScanStop | undefined {
+  const { prefix, end, files, directories } = children;
+  for (const kv of source.store.scan({ key: from, end }, { scanMax: SCAN_MAX })) {
+    // A tombstone only reports that the scan has reached `SCAN_MAX`.
+    if (!isLive(kv)) return { next: successor(kv.key), endsSlice: true };
+    const endsSlice = spend(kv);
+    const slash = kv.key.indexOf("/", prefix.length);
+    if (slash >= 0) {
+      const isShown = isListedName(kv.key.slice(prefix.length, slash));
+      const directory = isShown ? subdirectoryNode(source, kv.key.slice(0, slash) as Bytes, kv) : undefined;
+      if (directory !== undefined) directories.push(directory);
+      return { next: prefixEnd(kv.key.slice(0, slash + 1) as Bytes), endsSlice };
+    }
+    if (isListedName(kv.key.slice(prefix.length)) && kv.key.length <= IN_TREE_BYTES_MAX) files.push(show(kv));
+    if (endsSlice) return { next: successor(kv.key), endsSlice };
+  }
+  return undefined;
+}
+
+function isListedName(name: string): boolean {
+  const isHidden = name.charCodeAt(0) === UNDERSCORE;
+  return !isHidden && name !== "" && name !== "." && name !== "..";
+}
+
+/** @param first the first key below the path @returns undefined if no key below it belongs to the tree */
+function subdirectoryNode(source: ListedSource, path: Bytes, first: KeyValue): V2Node | undefined {
+  const isMarker = first.key.length === path.length + 1;
+  const evidence = isMarker ? first : directoryEvidence(source, path);
+  return evidence === undefined ? undefined : directoryNode(source, path, evidence);
+}
+
+function assertAdvances(path: Bytes, from: Bytes, next: Bytes): void {
+  assert(next > from, () => `the listing of ${path} goes back from ${from} to ${next}`);
 }
 
 /** Merges two sorted lists. If both contain the same path, only the directory is included. */

@@ -474,8 +474,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "the listing of",
     file: "core/store/v2-tree/v2-nodes.ts",
-    find: "next = prefixEnd(kv.key.slice(0, slash + 1) as Bytes);",
-    replace: "next = kv.key.slice(0, slash) as Bytes;",
+    find: "next: prefixEnd(kv.key.slice(0, slash + 1) as Bytes),",
+    replace: "next: kv.key.slice(0, slash) as Bytes,",
   },
   {
     says: "v2 watches are notified of revision",
