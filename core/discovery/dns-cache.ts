@@ -24,7 +24,7 @@ interface VersionedRecords {
 /** The computed records of one store and domain. */
 export class RecordCache {
   readonly #store: StoreView;
-  readonly #ranges = new WeakMap<StoreView["prefixVersions"], TextCache<VersionedRecords>>();
+  readonly #newRanges = (): TextCache<VersionedRecords> => new TextCache(BUDGET);
 
   constructor(store: StoreView) {
     this.#store = store;
@@ -32,9 +32,8 @@ export class RecordCache {
 
   /** @param sources the prefixes of all keys on which the records depend */
   open({ key, end }: KeyRange, sources: readonly Bytes[]): CachedRecords {
-    const { prefixVersions } = this.#store;
-    const ranges = this.#ranges.get(prefixVersions) ?? new TextCache<VersionedRecords>(BUDGET);
-    this.#ranges.set(prefixVersions, ranges);
+    const { locals, prefixVersions } = this.#store;
+    const ranges = locals.get(this.#newRanges);
     const name = JSON.stringify([key, end, sources]);
     const version = prefixVersions.of(sources);
     return {

@@ -460,7 +460,7 @@ export class StateMachine extends StoreReader {
     for (const [, store] of this.namespaces()) store.raiseRevision(store.revision + by);
     this.state.registry.load(raisedRecords(this.state.registry.all(), by));
     this.within(transaction, () => this.state.versions.raiseRevision(revision));
-    this.state.hub.restored(this.state.versions);
+    this.state.versionsReplaced();
     this.v2.reset();
   }
 

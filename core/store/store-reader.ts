@@ -21,6 +21,7 @@ import type { PrefixVersions } from "./watch/prefix-versions.ts";
 import type { WatchCount } from "./watch/watch-count.ts";
 import type { WatchStats } from "./watch/watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watch/watcher.ts";
+import type { StoreLocals } from "./store-locals.ts";
 import type { StoreState } from "./store-state.ts";
 import { CommandCost } from "./command-cost.ts";
 import type { Steps } from "../flow/steps.ts";
@@ -197,6 +198,10 @@ export class StoreReader implements StoreView {
 
   get prefixVersions(): PrefixVersions {
     return this.state.hub.prefixVersions;
+  }
+
+  get locals(): StoreLocals {
+    return this.state.locals;
   }
 
   watchStats(): WatchStats {

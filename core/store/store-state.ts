@@ -17,6 +17,7 @@ import type { V2Context } from "./v2-tree/v2-context.ts";
 import { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import { WatchCount } from "./watch/watch-count.ts";
 import { WATCH_LIMITS, type WatchLimits } from "./watch/watch-group.ts";
+import { StoreLocals } from "./store-locals.ts";
 import { WatchHub } from "./watch/watch-hub.ts";
 
 export interface StateMachineOptions {
@@ -70,6 +71,7 @@ export class StoreState {
   /** That of the default store includes all namespaces. */
   readonly watchCount: WatchCount;
   readonly hub: WatchHub;
+  locals = new StoreLocals();
   readonly context: TransactionContext;
   readonly v2Context: V2Context;
   readonly v2: V2Tree;
@@ -232,5 +234,11 @@ export class StoreState {
     this.alarms.check();
     for (const [name, { state }] of this.namespaces.all())
       assert(state.rules === this.rules, () => `namespace ${name} has version ${state.rules} instead of ${this.rules}`);
+  }
+
+  /** Must be called when `versions` no longer continues the earlier history, as after a restore. */
+  versionsReplaced(): void {
+    this.hub.restored(this.versions);
+    this.locals = new StoreLocals();
   }
 }

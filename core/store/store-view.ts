@@ -16,6 +16,7 @@ import type {
   CommandSession,
   Outcome,
 } from "./command.ts";
+import type { StoreLocals } from "./store-locals.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { LeaseLimitUse } from "./lease/lease-capacity.ts";
 import type { LeaseList } from "./lease/lease-list.ts";
@@ -139,8 +140,9 @@ export interface StoreView {
   readonly watchCount?: Pick<WatchCount, "setMemoryLeft">;
   /** The revision up to which all events have reached their watchers. Default: `revision`. */
   readonly queuedRevision?: number;
-  /** For caches. It checks no permission. A restore replaces the object, so a cache that is keyed by it holds only this state's data. */
+  /** For the caches in `locals`, which a restore replaces together with it. It checks no permission. */
   readonly prefixVersions: Pick<PrefixVersions, "of">;
+  readonly locals: StoreLocals;
   readonly v2: V2TreeView;
   readonly auth: AuthView;
 }

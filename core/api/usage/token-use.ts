@@ -32,13 +32,21 @@ export interface TokenUse extends AppToken {
   refused?: Activity;
 }
 
-/** By `prefixVersions`, which all views of a store share. */
-const byStore = new WeakMap<StoreView["prefixVersions"], Map<string, TokenUse>>();
+/** @returns whether the token is still valid */
+type RecordUse = () => boolean;
+
+interface TokenUsage {
+  /** By the ID of the token. */
+  readonly uses: Map<string, TokenUse>;
+  /** For each token with open streams, the function that records its use, and their number. */
+  readonly streams: Map<RecordUse, number>;
+}
+
+const newTokenUsage = (): TokenUsage => ({ uses: new Map(), streams: new Map() });
 
 /** Records a request. @param endedByMs see `TokenUse` */
-export function recordTokenUse({ prefixVersions }: StoreView, token: AppToken, endedByMs: number, nowMs: number): void {
-  if (!byStore.has(prefixVersions)) byStore.set(prefixVersions, new Map());
-  const uses = byStore.get(prefixVersions)!;
+export function recordTokenUse({ locals }: StoreView, token: AppToken, endedByMs: number, nowMs: number): void {
+  const { uses } = locals.get(newTokenUsage);
   const use = uses.get(token.id) ?? add(uses, { ...token, sentMs: nowMs, endedByMs });
   use.sentMs = nowMs;
   use.endedByMs = endedByMs;
@@ -53,18 +61,11 @@ function add(uses: Map<string, TokenUse>, use: TokenUse): TokenUse {
 }
 
 /** The tokens that this member has been sent. */
-export const tokenUsesOf = ({ prefixVersions }: StoreView): TokenUse[] => [...(byStore.get(prefixVersions)?.values() ?? [])];
-
-/** For each token with open streams, the function that records its use, and their number. */
-const streamsByStore = new WeakMap<StoreView["prefixVersions"], Map<RecordUse, number>>();
-
-/** @returns whether the token is still valid */
-type RecordUse = () => boolean;
+export const tokenUsesOf = ({ locals }: StoreView): TokenUse[] => [...locals.get(newTokenUsage).uses.values()];
 
 /** Counts a stream as a use of its token, although it makes no requests. @returns the function to call at its end */
-export function addTokenStream({ prefixVersions }: StoreView, recordUse: RecordUse): () => void {
-  if (!streamsByStore.has(prefixVersions)) streamsByStore.set(prefixVersions, new Map());
-  const streams = streamsByStore.get(prefixVersions)!;
+export function addTokenStream({ locals }: StoreView, recordUse: RecordUse): () => void {
+  const { streams } = locals.get(newTokenUsage);
   streams.set(recordUse, (streams.get(recordUse) ?? 0) + 1);
   let isOpen = true;
   return () => {
@@ -77,9 +78,9 @@ export function addTokenStream({ prefixVersions }: StoreView, recordUse: RecordU
 }
 
 /** Records the use of the tokens that have an open stream. After a token's end, only requests show that anything still needs it. */
-export function recordTokenStreams({ prefixVersions }: StoreView): void {
-  const streams = streamsByStore.get(prefixVersions);
-  for (const recordUse of streams?.keys() ?? []) if (!recordUse()) streams!.delete(recordUse);
+export function recordTokenStreams({ locals }: StoreView): void {
+  const { streams } = locals.get(newTokenUsage);
+  for (const recordUse of streams.keys()) if (!recordUse()) streams.delete(recordUse);
 }
 
 /** When and why a token ends. The time of a revocation is not stored, so that of the first refusal stands for it. */

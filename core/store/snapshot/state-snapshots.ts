@@ -106,7 +106,7 @@ export function replaceState(state: StoreState, read: ForeignState, transaction:
     assert(hash === state.hash(), () => `a snapshot with hash ${hash} gives a state with hash ${state.hash()}`);
   });
   state.hashMark.forget();
-  state.hub.restored(state.versions);
+  state.versionsReplaced();
   state.v2.reset();
   verify(() => state.check());
 }

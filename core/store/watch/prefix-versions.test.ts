@@ -37,7 +37,7 @@ test("beyond the limit, the oldest prefix counts as changed", () => {
   expect(versionOf("a/")).toBeGreaterThan(before);
 });
 
-test("a restored store has new versions, so that caches start empty", () => {
+test("a restored store has new versions", () => {
   const { store } = newStore();
   const before = store.prefixVersions;
   store.raiseRevision(100);

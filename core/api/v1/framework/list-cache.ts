@@ -13,7 +13,6 @@ import { CacheBudget, TextCache } from "../../../flow/text-cache.ts";
 import type { ReadOptions } from "../../../recipes/client-port.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import { type RecipeRetryOptions, readKeys } from "../../../recipes/retry.ts";
-import type { StoreView } from "../../../store/store-view.ts";
 import { type EncodedListing, type Listing, jsonChunks } from "./long-json.ts";
 import type { Call } from "./operation.ts";
 
@@ -78,15 +77,8 @@ interface StoreCache {
   readonly builds: KeyedSemaphore;
 }
 
-const caches = new WeakMap<StoreView["prefixVersions"], StoreCache>();
-
-function cacheOf({ prefixVersions }: StoreView): StoreCache {
-  let cache = caches.get(prefixVersions);
-  if (cache === undefined) {
-    cache = { tags: new TextCache(TAG_BUDGET), texts: new TextCache(TEXT_BUDGET), builds: new KeyedSemaphore() };
-    caches.set(prefixVersions, cache);
-  }
-  return cache;
+function newStoreCache(): StoreCache {
+  return { tags: new TextCache(TAG_BUDGET), texts: new TextCache(TEXT_BUDGET), builds: new KeyedSemaphore() };
 }
 
 const textName = (name: string, { version, etag }: Pick<CachedTag, "version" | "etag">): string => `${name} ${version} ${etag}`;
@@ -102,7 +94,7 @@ export async function currentList<T extends Tagged>(
   const { store } = services.member;
   const { prefixVersions, revision: revisionMin } = store;
   const versionMin = prefixVersions.of(source.prefixes);
-  const cache = cacheOf(store);
+  const cache = store.locals.get(newStoreCache);
   const name = JSON.stringify([source.prefixes, source.variant]);
   const local = { signal, serializable: true };
   const isKnown = (etag: string): boolean => known === etag || known === `W/${etag}`;
@@ -145,7 +137,7 @@ export async function sharedEventData(
   { prefix, revision }: { readonly prefix: Bytes; readonly revision: number },
   toJson: () => Listing | Promise<Listing>,
 ): Promise<Listing> {
-  const cache = cacheOf(reader.services.member.store);
+  const cache = reader.services.member.store.locals.get(newStoreCache);
   const name = `${prefix} ${revision}`;
   const build = async () => cache.texts.get(name) ?? encodeOnce(reader, cache, name, await toJson());
   const text = cache.texts.get(name) ?? (await cache.builds.run(name, build));

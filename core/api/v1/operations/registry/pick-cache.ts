@@ -76,7 +76,7 @@ export class RegistryCopy<T extends Candidate> {
 
 /** The copies of one kind of registry. */
 export class PickCache<T extends Candidate> {
-  readonly #copies = new WeakMap<StoreView["prefixVersions"], TextCache<RegistryCopy<T>>>();
+  readonly #newCopies = (): TextCache<RegistryCopy<T>> => new TextCache(BUDGET);
   readonly #nodeOf: (entry: Entry) => T | undefined;
 
   /** @param nodeOf returns undefined for an entry that is not a node */
@@ -89,10 +89,8 @@ export class PickCache<T extends Candidate> {
     const { host } = context;
     const { store } = services.member;
     await readKeys(context, readOf(keysUnder(prefix), { limit: 1, keysOnly: true, skipCount: true }));
-    const { prefixVersions } = store;
-    const version = prefixVersions.of([prefix]);
-    const copies = this.#copies.get(prefixVersions) ?? new TextCache<RegistryCopy<T>>(BUDGET);
-    this.#copies.set(prefixVersions, copies);
+    const version = store.prefixVersions.of([prefix]);
+    const copies = store.locals.get(this.#newCopies);
     const cached = copies.get(prefix);
     const isCurrent = cached?.version === version || cached?.revision === store.revision;
     const events = isCurrent ? [] : cached && eventsSince(store, prefix, cached);
