@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, it, vi } from "vitest";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { MemoryVersionStore } from "../mvcc/memory-version-store.ts";
+import { HISTORY_REVISIONS_MAX } from "./history-batch.ts";
 import { WATCH_LIMITS } from "./watch-group.ts";
-import { HISTORY_REVISIONS_MAX, HISTORY_SLICE_KEYS, WatchHub } from "./watch-hub.ts";
+import { HISTORY_SLICE_KEYS, WatchHub } from "./watch-hub.ts";
 import type { WatchOptions, Watcher } from "./watcher.ts";
 
 /** Below the default, because each flush verifies the whole queue. */

@@ -10,9 +10,9 @@ import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { assert, must, verify } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { isInRange } from "../mvcc/key-range.ts";
-import { FEW_KEYS, ReadBudget, costOfBytes } from "../mvcc/read-budget.ts";
 import type { RevisionRecord, VersionStore } from "../version-store-port.ts";
 import { Distributor } from "./distributor.ts";
+import { HistoryBatch } from "./history-batch.ts";
 import { LongEvents } from "./long-revision.ts";
 import { PrefixVersions } from "./prefix-versions.ts";
 import { RangeIndex } from "./range-index.ts";
@@ -25,14 +25,10 @@ import type { WatchEvent, WatchOptions, WatchTake, Watcher } from "./watcher.ts"
 export const FLUSH_SLICES = 5;
 /** Cost of notifying a watcher, in keys scanned. */
 const LISTENER_COST = 20;
-/** Following this many versions of a key costs as much as scanning one key in the history. */
-const SEARCH_STEPS = 4;
 /** A watcher is dense after this many events, with at least one per this many revisions. It then scans all revisions. */
 const DENSE = 8;
 /** Number of changes in a slice of the history. Each is read whole, and kept until the next slice. */
 export const HISTORY_SLICE_KEYS = 1_000;
-/** Maximum number of revisions per history read. A revision costs several times as much as scanning one of its keys. */
-export const HISTORY_REVISIONS_MAX = 2_000;
 
 /** Statistics of a hub. */
 export interface WatchStats {
@@ -400,35 +396,52 @@ export class WatchHub {
    * `group.from`
    */
   #takeHistory(watcher: HubWatcher, group: WatchGroup<HubWatcher>, bytesMax: number): WatchTake | undefined {
+    const compactRevision = this.#compactionAgainst(watcher, group);
+    if (compactRevision !== undefined) {
+      watcher.close();
+      return { kind: "compacted", compactRevision };
+    }
+    this.#historyReads++;
+    const before = watcher.next;
+    const batch = new HistoryBatch(this.#tally.limits.historyScanMax, bytesMax);
+    const longRecord = this.#readHistory(watcher, group, batch);
+    const isEmpty = batch.events.length === 0;
+    if (longRecord === undefined) {
+      assert(watcher.next > before, () => `reading the history from revision ${before} on made no progress`);
+      assert(
+        watcher.next <= this.#store.revision + 1,
+        () => `a watcher has read the history up to ${watcher.next}, which does not exist yet`,
+      );
+      if (isEmpty && watcher.next >= group.from) return undefined;
+    } else if (isEmpty) return this.#takeLong(watcher, group, longRecord);
+    watcher.isDense = batch.events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
+    return batch.asTake(watcher.next - 1);
+  }
+
+  /** @returns the revision to report if a compaction has removed what the watcher needs */
+  #compactionAgainst(watcher: HubWatcher, group: WatchGroup<HubWatcher>): number | undefined {
     const { compactedRevision } = this.#store;
     // A watcher that explicitly starts at the compacted revision gets its events without previous versions, as in etcd. One that has reached
     // it while reading may refer to versions that are freed, so it is closed.
     if (watcher.next < compactedRevision || (watcher.next === compactedRevision && watcher.start !== compactedRevision)) {
-      watcher.close();
-      return { kind: "compacted", compactRevision: compactedRevision };
+      return compactedRevision;
     }
-    const isAtCompaction = watcher.next === compactedRevision;
-    if (isAtCompaction && this.#mayMissDeletion(group)) {
-      watcher.close();
-      // Names the first revision that can be watched, so that a client that retries there is not refused again.
-      return { kind: "compacted", compactRevision: compactedRevision + 1 };
-    }
-    this.#historyReads++;
-    const before = watcher.next;
-    const events: WatchEvent[] = [];
-    let [bytes, revisions] = [0, 0];
-    const { historyScanMax, historySliceBytes } = this.#tally.limits;
-    const search = new ReadBudget(0, 2 * historyScanMax);
+    // Names the first revision that can be watched, so that a client that retries there is not refused again.
+    if (watcher.next === compactedRevision && this.#mayMissDeletion(group)) return compactedRevision + 1;
+    return undefined;
+  }
+
+  /**
+   * Adds revisions to the batch and advances the watcher, until the batch is full or the watcher has reached the queue of its group.
+   * @returns the next revision if it is too long for a batch, which also ends the read
+   */
+  #readHistory(watcher: HubWatcher, group: WatchGroup<HubWatcher>, batch: HistoryBatch): RevisionRecord | undefined {
     // The index no longer has the keys that the compacted revision has deleted.
-    const changed = isAtCompaction || watcher.isDense || watcher.long !== null ? undefined : this.#store.changedIn?.(group, before, search);
-    let examined = Math.floor((2 * historyScanMax - Math.max(0, search.scanLeft)) / SEARCH_STEPS); // at most half the budget
-    const enough = () => examined >= historyScanMax || revisions >= HISTORY_REVISIONS_MAX || (events.length > 0 && bytes >= bytesMax);
-    const batch = (): WatchTake => {
-      watcher.isDense = events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
-      const keysSkipped = examined - events.length - costOfBytes(bytes);
-      return { kind: "events", events, revision: watcher.next - 1, ...(keysSkipped >= FEW_KEYS && { keysSkipped }) };
-    };
-    for (let passed = 0; watcher.next < group.from && !enough();) {
+    const usesIndex = watcher.next !== this.#store.compactedRevision && !watcher.isDense && watcher.long === null;
+    const changed = usesIndex ? batch.search((budget) => this.#store.changedIn?.(group, watcher.next, budget)) : undefined;
+    const { historySliceBytes } = this.#tally.limits;
+    let passed = 0;
+    while (watcher.next < group.from && !batch.isFull) {
       if (changed !== undefined) {
         while ((changed[passed] ?? Infinity) < watcher.next) passed++;
         watcher.next = Math.min(changed[passed] ?? Infinity, group.from);
@@ -436,25 +449,15 @@ export class WatchHub {
       }
       const { records, end } =
         changed === undefined ? this.#history(watcher.next, historySliceBytes) : this.#changeFor(group, watcher.next);
-      for (let at = firstAtOrAfter(records, watcher.next); at < records.length && !enough(); at++) {
+      for (let at = firstAtOrAfter(records, watcher.next); at < records.length && !batch.isFull; at++) {
         const record = records[at]!;
-        if (record.isLong) {
-          if (events.length > 0) return batch();
-          return this.#takeLong(watcher, group, record);
-        }
-        bytes += appendEvents(record, group, events);
-        examined += record.length + costOfBytes(record.readBytes);
-        revisions++;
+        if (record.isLong) return record;
+        batch.count(record, appendEvents(record, group, batch.events));
         watcher.next = record.revision + 1;
       }
-      if (!enough()) watcher.next = end;
+      if (!batch.isFull) watcher.next = end;
     }
-    assert(watcher.next > before, () => `reading the history from revision ${before} on made no progress`);
-    assert(
-      watcher.next <= this.#store.revision + 1,
-      () => `a watcher has read the history up to ${watcher.next}, which does not exist yet`,
-    );
-    return events.length === 0 && watcher.next >= group.from ? undefined : batch();
+    return undefined;
   }
 
   /** Whether the compacted revision may have had a deletion for this group that the store does not know. */
