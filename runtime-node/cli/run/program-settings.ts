@@ -45,7 +45,35 @@ export function variableFor(key: string): string {
 const textOf = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
 
 /** @throws UnusableSettings */
-export function settingsFor(data: Data, { namespaces, fileKeys, environment, overridden = [], kept = [] }: Wanted): ProgramSettings {
+export function settingsFor(data: Data, wanted: Wanted): ProgramSettings {
+  const keysByVariable = new Map<string, string>();
+  const variables: Record<string, string> = {};
+  const files: Record<string, string | Buffer> = {};
+  for (const [key, value] of mergedValues(data, wanted)) {
+    const isFile = wanted.fileKeys.includes(key);
+    const isBinary = value instanceof BinaryValue;
+    if (isBinary && !isFile) {
+      const warning = `ignoring the key ${JSON.stringify(key)}: ${BINARY_VALUE}. Pass it with --file`;
+      warnOnce(warning, warning);
+      continue;
+    }
+    const name = variableFor(key) + (isFile ? "_FILE" : "");
+    const otherKey = keysByVariable.get(name);
+    if (otherKey !== undefined) throw new UnusableSettings(`${otherKey} and ${key} would both be the variable ${name}`);
+    keysByVariable.set(name, key);
+
+    const keepsInherited = wanted.environment[name] !== undefined && wanted.kept?.includes(name) === true;
+    if (keepsInherited) continue;
+    const content = isBinary ? BinaryValue.contentOf(value) : textOf(value);
+    checkSetting({ key, name, content, isFile }, wanted);
+    if (isFile) files[name] = content;
+    else variables[name] = content.toString();
+  }
+  return { variables, files };
+}
+
+/** The values of all namespaces, by key. @throws MissingSettings */
+function mergedValues(data: Data, { namespaces, fileKeys }: Wanted): ReadonlyMap<string, unknown> {
   const values = new Map<string, unknown>();
   for (const namespace of namespaces) {
     const entries = Object.entries(data.config[namespace] as object);
@@ -54,33 +82,26 @@ export function settingsFor(data: Data, { namespaces, fileKeys, environment, ove
   }
   const missing = fileKeys.find((key) => !values.has(key));
   if (missing !== undefined) throw new MissingSettings(`there is no value ${missing}, which --file names`);
-  const keys = new Map<string, string>();
-  const variables: Record<string, string> = {};
-  const files: Record<string, string | Buffer> = {};
-  for (const [key, value] of values) {
-    const isFile = fileKeys.includes(key);
-    const isBinary = value instanceof BinaryValue;
-    if (isBinary && !isFile) {
-      const warning = `ignoring the key ${JSON.stringify(key)}: ${BINARY_VALUE}. Pass it with --file`;
-      warnOnce(warning, warning);
-      continue;
-    }
-    const name = variableFor(key) + (isFile ? "_FILE" : "");
-    const other = keys.get(name);
-    if (other !== undefined) throw new UnusableSettings(`${other} and ${key} would both be the variable ${name}`);
-    keys.set(name, key);
-    const inherited = environment[name];
-    if (inherited !== undefined && kept.includes(name)) continue;
-    if (LOADERS.test(name)) throw new UnusableSettings(`${key} would be the variable ${name}, which makes programs run other code`);
-    const content = isBinary ? BinaryValue.contentOf(value) : textOf(value);
-    if (inherited !== undefined && (isFile || inherited !== content) && !overridden.includes(name))
-      throw new UnusableSettings(
-        `${key} would replace the variable ${name}, which is set already: choose with --override ${name} or --keep ${name}`,
-      );
-    if (!isFile && content.includes("\0"))
-      throw new UnusableSettings(`${key} has a zero byte, which variables cannot have: pass it with --file`);
-    if (isFile) files[name] = content;
-    else variables[name] = content.toString();
-  }
-  return { variables, files };
+  return values;
+}
+
+interface Setting {
+  readonly key: string;
+  /** The variable that holds the content, or the path of its file. */
+  readonly name: string;
+  readonly content: string | Buffer;
+  readonly isFile: boolean;
+}
+
+/** @throws UnusableSettings if the variable must not, or cannot, be set */
+function checkSetting({ key, name, content, isFile }: Setting, { environment, overridden = [] }: Wanted): void {
+  if (LOADERS.test(name)) throw new UnusableSettings(`${key} would be the variable ${name}, which makes programs run other code`);
+  const inherited = environment[name];
+  const replacesInherited = inherited !== undefined && (isFile || inherited !== content);
+  if (replacesInherited && !overridden.includes(name))
+    throw new UnusableSettings(
+      `${key} would replace the variable ${name}, which is set already: choose with --override ${name} or --keep ${name}`,
+    );
+  if (!isFile && content.includes("\0"))
+    throw new UnusableSettings(`${key} has a zero byte, which variables cannot have: pass it with --file`);
 }

@@ -71,7 +71,7 @@ To list, limit or delete apps, use "quorate namespace".`);
 }
 
 async function provide({ cluster, print }: Run, name: string, flags: AppFlags, given: Record<string, unknown>): Promise<void> {
-  const { service, out, overlap, revoke = false } = flags;
+  const { out } = flags;
   checkArguments(name, flags);
   const path = await pathOf(cluster, name);
   const jobsNote = await checkRequirements(cluster, name, given);
@@ -81,35 +81,72 @@ async function provide({ cluster, print }: Run, name: string, flags: AppFlags, g
   const namespace = await Cluster.open(namespaceSettings(cluster.settings, name));
   try {
     await checkIsApp(namespace, status);
-    if (!status.authEnabled) await secureNamespace(namespace);
-    const holder = await prepareHolder(namespace, name, flags);
-    // If the store refuses this TTL, the app must keep its token. The revocation ends the trial token too.
-    if (revoke) await issueToken(namespace, holder, { ttl: flags.ttl });
-    // First, so that a leaked token cannot read the new secret.
-    if (revoke) await namespace.v1("POST", "/v1/tokens/revoke", { user: holder.user });
-    const appSecret = await signingSecret(namespace, { renew: revoke && service === undefined });
-    const secret = service === undefined ? appSecret : await serviceSecret(namespace, service, appSecret);
-    const servesJobs = mayServeJobs(holder.allow);
-    const url = namespace.settings.endpoints.join(",");
-    const kept = overlap === undefined && saved["QUORATE_URL"] === url ? saved["QUORATE_TOKEN"] : undefined;
-    const isKept = kept !== undefined && (await isCurrent(namespace, holder, kept, durationMs("--ttl", flags.ttl)));
-    // After a revocation, an overlap would be reported as a time in which the earlier tokens still work.
-    const token = isKept ? kept : await issueToken(namespace, holder, revoke ? { ...flags, overlap: "0s" } : flags);
-    const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, ...(servesJobs && { [SECRET_VARIABLE]: secret }) };
+    const isNew = !status.authEnabled;
+    if (isNew) await secureNamespace(namespace);
+    const credentials = await issueCredentials(namespace, name, flags, saved);
+    const { variables, servesJobs } = credentials;
     if (out === undefined) print.show({ simple: () => formatVariables(variables), json: () => variables });
     else {
-      updateEnvFile(out, variables, servesJobs ? [] : [SECRET_VARIABLE]);
-      const whose = service === undefined ? name : `the service ${service} of ${name}`;
-      print.show({ simple: () => utf8Encode(`Wrote the credentials of ${whose} to ${out}\n`), json: () => ({ name, service, file: out }) });
-      if (kept !== undefined && kept !== token)
-        printError("Note: the file's token was invalid, about to expire, had been rotated or had other grants. Deploy the new one.");
-      warnOfLostAddresses(out, saved["QUORATE_URL"] ?? "", url);
+      saveCredentials(print, credentials, { name, service: flags.service, file: out });
+      warnOfLostAddresses(out, saved["QUORATE_URL"] ?? "", variables.QUORATE_URL);
     }
-    if (overlap !== undefined) printError(`Note: ${rotationNote(flags, servesJobs)}`);
-    else if (!status.authEnabled && servesJobs) printError(`Note: ${jobsNote}`);
+    const isRotation = flags.overlap !== undefined;
+    if (isRotation) printError(`Note: ${rotationNote(flags, servesJobs)}`);
+    else if (isNew && servesJobs) printError(`Note: ${jobsNote}`);
   } finally {
     namespace.close();
   }
+}
+
+interface Credentials {
+  readonly variables: { readonly QUORATE_URL: string; readonly QUORATE_TOKEN: string };
+  /** Whether the holder may serve jobs. The variables then include its signing secret. */
+  readonly servesJobs: boolean;
+  /** Whether the saved token was meant to be kept, but is no longer fit for use. */
+  readonly replacesSavedToken: boolean;
+}
+
+/** Issues a token, unless the saved one can be kept. @param saved the variables in the file of `--out` */
+async function issueCredentials(
+  namespace: Cluster,
+  name: string,
+  flags: AppFlags,
+  saved: Readonly<Record<string, string | undefined>>,
+): Promise<Credentials> {
+  const { service, overlap, revoke = false } = flags;
+  const holder = await prepareHolder(namespace, name, flags);
+  if (revoke) {
+    // If the store refuses this TTL, the app must keep its token. The revocation ends the trial token too.
+    await issueToken(namespace, holder, { ttl: flags.ttl });
+    // First, so that a leaked token cannot read the new secret.
+    await namespace.v1("POST", "/v1/tokens/revoke", { user: holder.user });
+  }
+  const appSecret = await signingSecret(namespace, { renew: revoke && service === undefined });
+  const secret = service === undefined ? appSecret : await serviceSecret(namespace, service, appSecret);
+
+  const url = namespace.settings.endpoints.join(",");
+  const mayKeepToken = overlap === undefined && saved["QUORATE_URL"] === url;
+  const savedToken = mayKeepToken ? saved["QUORATE_TOKEN"] : undefined;
+  const keepsToken = savedToken !== undefined && (await isCurrent(namespace, holder, savedToken, durationMs("--ttl", flags.ttl)));
+  // After a revocation, an overlap would be reported as a time in which the earlier tokens still work.
+  const token = keepsToken ? savedToken : await issueToken(namespace, holder, revoke ? { ...flags, overlap: "0s" } : flags);
+
+  const servesJobs = mayServeJobs(holder.allow);
+  const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, ...(servesJobs && { [SECRET_VARIABLE]: secret }) };
+  return { variables, servesJobs, replacesSavedToken: savedToken !== undefined && savedToken !== token };
+}
+
+function saveCredentials(
+  print: Run["print"],
+  { variables, servesJobs, replacesSavedToken }: Credentials,
+  target: { readonly name: string; readonly service: string | undefined; readonly file: string },
+): void {
+  const { name, service, file } = target;
+  updateEnvFile(file, variables, servesJobs ? [] : [SECRET_VARIABLE]);
+  const whose = service === undefined ? name : `the service ${service} of ${name}`;
+  print.show({ simple: () => utf8Encode(`Wrote the credentials of ${whose} to ${file}\n`), json: () => target });
+  if (replacesSavedToken)
+    printError("Note: the file's token was invalid, about to expire, had been rotated or had other grants. Deploy the new one.");
 }
 
 /** Returns the status of the app's namespace. A new one is reported, because its name may be mistyped. */

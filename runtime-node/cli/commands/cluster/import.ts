@@ -6,20 +6,18 @@ import { type Command, Option } from "commander";
 import { SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
 import { GENERATIONS_PREFIX } from "../../../../core/api/auth/token-generations.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
-import { destinationIn } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
 import { namespaceOf } from "../../../import/backup-namespaces.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../../../import/etcd-state.ts";
 import { InputFile } from "../../../import/input-file.ts";
-import { adviceOnNumbers, numberIn } from "../../../import/numbered-keys.ts";
-import { numberedKeyOf } from "../../../import/ordered-keys.ts";
-import { type OrderedPair, needsOrder, putEntries } from "../../../import/put-entries.ts";
+import { adviceOnNumbers } from "../../../import/numbered-keys.ts";
+import { type OrderedPair, putEntries } from "../../../import/put-entries.ts";
 import { type Users, putUsers } from "../../../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
-import { RecipeNotices } from "../../../import/recipe-notices.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "../../../import/source.ts";
+import { SourceSurvey } from "../../../import/source-survey.ts";
 import { sourceOf } from "../../../import/state-source.ts";
 import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
@@ -157,52 +155,23 @@ async function readEtcdMember(directory: string, database: InputFile): Promise<S
 
 /**
  * Scans the whole source and reports on standard error what the import will skip or change.
- * @returns the number of keys, and their highest `numberIn`
  * @throws CommandError for a damaged file
  */
-function scanSource(source: Source, flags: ImportFlags): { readonly count: number; readonly highestNumber: number } {
-  let [keys, onLeases, highestNumber] = [0, 0, 0];
-  let unordered = 0;
-  const leftOut = new Map<string, number>();
-  const notices = new RecipeNotices();
-  const destinations = new Set<string>();
+function scanSource(source: Source, flags: ImportFlags): SourceSurvey {
+  const survey = new SourceSurvey({ keepsNames: flags.prefix === "" });
   for (const entry of wanted(source, flags)) {
-    if ("leftOut" in entry) leftOut.set(entry.leftOut, (leftOut.get(entry.leftOut) ?? 0) + 1);
-    else {
-      keys++;
-      const key = bytesOf(entry.key);
-      const isRenumbered = entry.lease !== undefined && numberedKeyOf(key, entry.lease.id) !== undefined;
-      if (!isRenumbered) highestNumber = Math.max(highestNumber, numberIn(entry.key));
-      if (flags.prefix === "" && key.startsWith("/quorate/")) {
-        const value = bytesOf(entry.value);
-        notices.see(key, value, true);
-        const destination = destinationIn(key, value);
-        if (destination !== undefined) destinations.add(destination);
-      }
-      if (entry.created === undefined && needsOrder(entry) && !/^\/quorate\/(?:sem|rw)\//.test(key)) unordered++;
-      if (entry.lease !== undefined) onLeases++;
-    }
-  }
-  if (source.about !== undefined) console.error(source.about);
-  if (source.warning !== undefined) printError(`warning: ${source.warning}`);
-  if (onLeases > 0)
-    console.error(`keys with a lease, which will be deleted unless a client renews it (--no-leases keeps them): ${onLeases}`);
-  if (unordered > 0)
-    console.error(`keys of locks, elections and groups whose order is not known, so that a waiter may become the holder: ${unordered}`);
-  for (const line of notices.lines(false)) printError(line);
-  if (destinations.size > 0) {
-    printError(
-      `The imported push targets and health checks will call: ${[...destinations].toSorted().join(", ")}. ` +
-        "To pause all jobs of the store, run at its endpoint: quorate jobs pause",
-    );
+    if ("leftOut" in entry) survey.skip(entry.leftOut, 1);
+    else survey.add(entry);
   }
   const { users } = source;
   if (users !== undefined && !isWhole(flags)) {
-    for (const [what, names] of Object.entries({ users: users.userNames(), roles: users.roleNames() }))
-      if (names.length > 0) leftOut.set(what, names.length);
+    survey.skip("users", users.userNames().length);
+    survey.skip("roles", users.roleNames().length);
   }
-  if (leftOut.size > 0) console.error(`skipped: ${[...leftOut].map(([what, many]) => `${what} (${many})`).join(", ")}`);
-  return { count: keys, highestNumber };
+  if (source.about !== undefined) console.error(source.about);
+  if (source.warning !== undefined) printError(`warning: ${source.warning}`);
+  survey.print();
+  return survey;
 }
 
 /** Whether the import is unfiltered and unprefixed, and therefore includes users and roles. */
