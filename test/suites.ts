@@ -174,7 +174,7 @@ const HEAVY = [
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
   "test/pack/{pack,prepare,git-install,gateway-in-production,next-app,platform-guides}.test.ts",
   "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
-  "test/{operations/routine-operations,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
+  "test/{operations/routine-operations,operations/manual-procedures,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];
 
 /** These never wait, so each needs a core too. */

@@ -1,8 +1,12 @@
 /** What stops an application although the store works: services without a usable instance, and tokens that end. */
 import { type ServiceProblems, countByCause } from "../../core/api/v1/jobs/service-problems.ts";
+import { nameOfSegment } from "../../core/recipes/names.ts";
 import type { TokenProblem } from "../../core/replica/member-facts.ts";
 import { type Sample, limitSeries, namespaceLabel, seriesOfStores } from "./named-series.ts";
 import type { Labels, Page } from "./page.ts";
+
+/** Any reader can invent names of services, and each series sends a notification. */
+const UNKNOWN_NAMES_MAX = 10;
 
 /** The services without a usable instance in a store. */
 export interface StoreDownServices extends ServiceProblems {
@@ -55,11 +59,16 @@ export function addDownServices(page: Page, stores: () => AsyncIterable<StoreDow
         down.filter(({ asked }) => !asked).map(({ service, cause }) => [{ cause, name: service, namespace: namespaceLabel(namespace) }, 1]),
       ),
   );
-  // Without names, because any reader can invent them.
   const unknownHelp = "Names that callers keep asking this member for, and of which no instance is known.";
   page.labelled("gauge", "quorate_services_unknown", unknownHelp, ["namespace"], () =>
     seriesOfStores(stores(), ({ namespace, unknown }) =>
       unknown.length === 0 ? [] : [[{ namespace: namespaceLabel(namespace) }, unknown.length]],
+    ),
+  );
+  const namedHelp = `1 for each such name, up to ${UNKNOWN_NAMES_MAX} in a namespace.`;
+  page.labelled("gauge", "quorate_service_unknown", namedHelp, ["name", "namespace"], () =>
+    seriesOfStores(stores(), ({ namespace, unknown }) =>
+      unknown.slice(0, UNKNOWN_NAMES_MAX).map((segment) => [{ name: nameOfSegment(segment), namespace: namespaceLabel(namespace) }, 1]),
     ),
   );
 }

@@ -285,12 +285,20 @@ describe("Prometheus and Grafana", () => {
     await server.kill("SIGKILL");
   });
 
-  test("the runbook of each alert is a heading of a page in docs/operations", () => {
-    const page = ["troubleshooting", "cluster", "backup-and-restore", "tls", "helm"]
-      .map((name) => readFileSync(join(PROJECT_ROOT, "docs", "operations", `${name}.md`), "utf8"))
-      .join("\n");
-    const runbooks = [...file("observability", "alerts.yaml").matchAll(/^\s*runbook: (.+)$/gm)].map(([, name]) => name!);
-    expect(runbooks.length).toBeGreaterThan(10);
-    expect(runbooks.filter((name) => !page.includes(`\n## ${name}\n`))).toEqual([]);
+  test("the runbook of each alert is the path and the section of a page in the manual", () => {
+    const { groups } = parseYaml(file("observability", "alerts.yaml")) as {
+      groups: { rules: { alert?: string; annotations?: { runbook?: string } }[] }[];
+    };
+    const alerts = groups.flatMap(({ rules }) => rules).filter(({ alert }) => alert !== undefined);
+    expect(alerts.length).toBeGreaterThan(10);
+    for (const { alert, annotations } of alerts) {
+      expect(annotations?.runbook, alert).toMatch(/^docs\/operations\/[\w-]+\.md#/);
+      const [path, anchor] = annotations!.runbook!.split("#");
+      const headings = readFileSync(join(PROJECT_ROOT, path!), "utf8").match(/(?<=^#+ ).*/gm)!;
+      expect(
+        headings.map((heading) => heading.toLowerCase().replaceAll(" ", "-")),
+        alert,
+      ).toContain(anchor);
+    }
   });
 });

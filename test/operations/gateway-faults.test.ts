@@ -125,11 +125,13 @@ describe.skipIf(!hasPromtool)("the gateway guide's system (skipped without promt
     });
   });
 
-  test("callers ask for a name that no service has had: doctor warns, and the name gets into no metric", async () => {
+  test("callers ask for a name that no service has had: doctor and an alert warn, with the name", async () => {
     const { app } = routes.get("mistyped")!;
     await expect.poll(() => app.incident(), POLL).toMatchObject({ unknownServices: { first: ["odrers"] } });
     expect(await app.doctor()).toEqual({ code: 0, complaints: [expect.stringMatching(/^warning unknown services: .* odrers,/)] });
-    expect(await readPage()).not.toContain("odrers");
+    expect(await alertsIn(app)).toEqual([
+      { alertname: "QuorateServiceUnknown", name: "odrers", namespace: "mistyped", severity: "warning" },
+    ]);
   });
 
   test("an outage ends with the first usable instance", async () => {

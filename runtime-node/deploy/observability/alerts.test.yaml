@@ -2,78 +2,227 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: of three members one is lost
+  - name: three members are lost one after the other, and then their targets
     interval: 1m
     input_series:
-      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
-      - { series: 'up{job="quorate",instance="b"}', values: "1x20" }
-      - { series: 'up{job="quorate",instance="c"}', values: "1x5 0x14" }
-      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "3x20" }
+      - { series: 'up{job="quorate",instance="a"}', values: "1x19 0x4 stale" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x19 stale" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x9 0x9 stale" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x9 0x14 stale" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x9 stale" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x9 stale" }
+      - { series: 'up{job="quorate",instance="c"}', values: "1x4 0x19 stale" }
+      - { series: 'etcd_server_id{job="quorate",instance="c",server_id="c1"}', values: "1x4 stale" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="c"}', values: "1x4 stale" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="a",server_id="a1"}', values: "1x19 stale" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="b",server_id="b1"}', values: "1x19 stale" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="c",server_id="c1"}', values: "1x19 stale" }
+      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "3x19 stale" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="b1"}', values: "1x9 0x9 stale" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="c1"}', values: "1x4 0x14 stale" }
+      - { series: 'quorate_peer_lag_entries{job="quorate",instance="a",To="c1"}', values: "0x4 20000x14 stale" }
+      - { series: 'etcd_server_proposals_failed_total{job="quorate",instance="a"}', values: "0x9 60+60x9 stale" }
     alert_rule_test:
-      - { eval_time: 5m, alertname: QuorateMajorityAtRisk, exp_alerts: [] }
-      - { eval_time: 10m, alertname: QuorateMajorityDown, exp_alerts: [] }
-      - eval_time: 10m
-        alertname: QuorateMemberDown
-        exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, instance: c }
-            exp_annotations:
-              summary: c does not answer
-              description: The others keep working as long as they are a majority.
-              runbook: A member is lost
-      - eval_time: 10m
+      - eval_time: 7m
         alertname: QuorateMajorityAtRisk
         exp_alerts:
-          - exp_labels: { severity: critical, job: quorate }
+          - exp_labels: { severity: critical, job: quorate, name: c }
             exp_annotations:
-              summary: Quorum would be lost with one more member
-              description: 2 members answer, which is just a majority.
-              runbook: A member is lost
-  - name: of three members two are lost, then all
+              summary: Member c is down
+              description: Without it, the cluster has no member to spare. Start it again, or replace it.
+              runbook: docs/operations/troubleshooting.md#a-member-is-lost
+    promql_expr_test:
+      - expr: &firing 'group by (alertname, name) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="QuorateMajorityAtRisk",name="c"}', value: 1 }
+      - expr: *firing
+        eval_time: 19m
+        exp_samples:
+          - { labels: '{alertname="QuorateMajorityAtRisk",name="c"}', value: 1 }
+          - { labels: '{alertname="QuorateMajorityDown"}', value: 1 }
+      - expr: *firing
+        eval_time: 27m
+        exp_samples:
+          - { labels: '{alertname="QuorateMajorityAtRisk",name="c"}', value: 1 }
+          - { labels: '{alertname="QuorateMajorityDown"}', value: 1 }
+      - expr: *firing
+        eval_time: 28m
+        exp_samples:
+          - { labels: '{alertname="QuorateMajorityAtRisk",name="c"}', value: 1 }
+          - { labels: '{alertname="QuorateMajorityDown"}', value: 1 }
+          - { labels: '{alertname="QuorateNoMembers"}', value: 1 }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples:
+          - { labels: '{alertname="QuorateNoMembers"}', value: 1 }
+  - name: of five members one is lost, then another whose pod is pending, and then the first returns
     interval: 1m
     input_series:
-      - { series: 'up{job="quorate",instance="a"}', values: "1x10 0x20" }
-      - { series: 'up{job="quorate",instance="b"}', values: "0x30" }
-      - { series: 'up{job="quorate",instance="c"}', values: "0x30" }
-      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "3x10 stale" }
-    alert_rule_test:
-      - { eval_time: 5m, alertname: QuorateMajorityAtRisk, exp_alerts: [] }
-      - eval_time: 5m
-        alertname: QuorateMajorityDown
-        exp_alerts:
-          - exp_labels: { severity: critical, job: quorate }
-            exp_annotations:
-              summary: "Quorum lost: nothing can be written"
-              description: "2 members do not answer, and the others are not a majority."
-              runbook: Quorum lost
-      - eval_time: 20m
-        alertname: QuorateMajorityDown
-        exp_alerts:
-          - exp_labels: { severity: critical, job: quorate }
-            exp_annotations:
-              summary: "Quorum lost: nothing can be written"
-              description: "3 members do not answer, and the others are not a majority."
-              runbook: Quorum lost
-  - name: a member alone is no majority at risk
+      - { series: 'up{job="quorate",instance="a"}', values: "1x30" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x30" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x30" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x30" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x30" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x30" }
+      - { series: 'up{job="quorate",instance="c"}', values: "1x30" }
+      - { series: 'etcd_server_id{job="quorate",instance="c",server_id="c1"}', values: "1x30" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="c"}', values: "1x30" }
+      - { series: 'up{job="quorate",instance="d"}', values: "1x4 0x19 1x5" }
+      - { series: 'etcd_server_id{job="quorate",instance="d",server_id="d1"}', values: "1x4 stale _x19 1x5" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="d"}', values: "1x4 stale _x19 1x5" }
+      - { series: 'up{job="quorate",instance="e"}', values: "1x9 stale" }
+      - { series: 'etcd_server_id{job="quorate",instance="e",server_id="e1"}', values: "1x9 stale" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="e"}', values: "1x9 stale" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="a",server_id="a1"}', values: "1x30" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="b",server_id="b1"}', values: "1x30" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="c",server_id="c1"}', values: "1x30" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="d",server_id="d1"}', values: "1x30" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="e",server_id="e1"}', values: "1x30" }
+      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "5x30" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="QuorateMemberDown",name="d"}', value: 1 }
+      - expr: *firing
+        eval_time: 24m
+        exp_samples:
+          - { labels: '{alertname="QuorateMemberDown",name="d"}', value: 1 }
+          - { labels: '{alertname="QuorateMajorityAtRisk",name="e"}', value: 1 }
+      - expr: *firing
+        eval_time: 28m
+        exp_samples:
+          - { labels: '{alertname="QuorateMemberDown",name="e"}', value: 1 }
+  - name: members that report no names are known by their addresses
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x9" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x9" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x9" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x9" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x9" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x9" }
+      - { series: 'up{job="quorate",instance="c"}', values: "0x9" }
+      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "3x9" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="QuorateMemberDown",name="c"}', value: 1 }
+  - name: a member that only Prometheus does not reach is not lost, and targets of removed members do not count
     interval: 1m
     input_series:
       - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
-      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "1x20" }
-    alert_rule_test:
-      - { eval_time: 10m, alertname: QuorateMajorityAtRisk, exp_alerts: [] }
-  - name: no leader, for as long as an election takes and longer
-    interval: 15s
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'up{job="quorate",instance="b"}', values: "0x20" }
+      - { series: 'up{job="quorate",instance="removed"}', values: "0x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="a",server_id="a1"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="b",server_id="b1"}', values: "1x20" }
+      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "2x20" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="b1"}', values: "1x20" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="QuorateMemberNotScraped",name="b"}', value: 1 }
+  - name: no leader at one member, briefly and then for longer
+    interval: 1m
     input_series:
-      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x4 0x2 1x10 0x40" }
-    alert_rule_test:
-      - { eval_time: 2m, alertname: QuorateNoLeader, exp_alerts: [] }
-      - eval_time: 8m
-        alertname: QuorateNoLeader
-        exp_alerts:
-          - exp_labels: { severity: critical, job: quorate, instance: a }
-            exp_annotations:
-              summary: a knows no leader
-              description: Its leader election does not succeed, so it accepts no writes. If all members report this, quorum is lost; if the others have a leader, it is a network partition.
-              runbook: Quorum lost
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1 0 0 1x3 0x13" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x20" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="QuorateNoLeader"}', value: 1 }
+  - name: elections during a rolling restart, and elections that continue
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x99" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x99" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x99" }
+      - { series: 'etcd_server_leader_changes_seen_total{job="quorate",instance="a"}', values: "1 1 2 2 1 1 2 2 3 3 4x29 5+1x29 35x30" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 22m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - { labels: '{alertname="QuorateLeaderChanges"}', value: 1 }
+      - expr: *firing
+        eval_time: 81m
+        exp_samples: []
+  - name: a member that does not vote briefly, and then for longer
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="a",server_id="a1"}', values: "1x20" }
+      - { series: 'quorate_raft_amnesiac{job="quorate",instance="a"}', values: "0 1 0x3 1x4 0x9" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="QuorateAmnesia",name="a"}', value: 1 }
+      - expr: *firing
+        eval_time: 11m
+        exp_samples: []
+  - name: a member that is connected falls behind
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="a",server_id="a1"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="b",server_id="b1"}', values: "1x20" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="b1"}', values: "1x20" }
+      - { series: 'quorate_peer_lag_entries{job="quorate",instance="a",To="b1"}', values: "20000x20" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="QuoratePeerLags",name="b"}', value: 1 }
+  - name: requests and writes fail for a minute
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_proposals_failed_total{job="quorate",instance="a"}', values: "0x3 500 1000x15" }
+      - { series: 'quorate_http_replies_total{job="quorate",instance="a",route="/v1/kv",status="503"}', values: "0x3 500 1000x15" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 9m
+        exp_samples: []
   - name: disks
     interval: 1m
     input_series:
@@ -83,7 +232,8 @@ tests:
       - { series: 'quorate_disk_size_bytes{job="quorate",name="b",directory="/large"}', values: "1e11x20" }
       - { series: 'quorate_disk_free_bytes{job="quorate",name="c",directory="/empty"}', values: "9e8x20" }
       - { series: 'quorate_disk_size_bytes{job="quorate",name="c",directory="/empty"}', values: "1e9x20" }
-      - { series: 'quorate_member_stalled{job="quorate",name="a",directory="/small"}', values: "1x20" }
+      - { series: 'up{job="quorate"}', values: "1x8 0x12" }
+      - { series: 'quorate_member_stalled{job="quorate",name="a",directory="/small"}', values: "1x8 stale" }
       - { series: 'quorate_member_stalled{job="quorate",name="b",directory="/large"}', values: "0x20" }
     alert_rule_test:
       - eval_time: 10m
@@ -93,12 +243,12 @@ tests:
             exp_annotations:
               summary: The disk of member a has 100MiB left for /small
               description: Free space there, or enlarge the disk. A member whose disk is full applies no writes.
-              runbook: A member is out of disk space or memory
+              runbook: docs/operations/troubleshooting.md#a-member-is-out-of-disk-space-or-memory
           - exp_labels: { severity: warning, job: quorate, name: b, directory: /large }
             exp_annotations:
               summary: The disk of member b has 2GiB left for /large
               description: Free space there, or enlarge the disk. A member whose disk is full applies no writes.
-              runbook: A member is out of disk space or memory
+              runbook: docs/operations/troubleshooting.md#a-member-is-out-of-disk-space-or-memory
       - eval_time: 10m
         alertname: QuorateMemberStalled
         exp_alerts:
@@ -106,7 +256,7 @@ tests:
             exp_annotations:
               summary: Member a applies no writes
               description: The disk of /small is full or hangs, or its memory is used up. Run quorate doctor for the cause.
-              runbook: A member is out of disk space or memory
+              runbook: docs/operations/troubleshooting.md#a-member-is-out-of-disk-space-or-memory
   - name: space and alarms
     interval: 1m
     input_series:
@@ -114,23 +264,24 @@ tests:
       - { series: 'etcd_server_quota_backend_bytes{job="quorate",instance="a"}', values: "100x20" }
       - { series: 'quorate_alarm{job="quorate",instance="a",alarm="nospace",member="2a"}', values: "1x20" }
       - { series: 'quorate_alarm{job="quorate",instance="b",alarm="nospace",member="2a"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="b",name="a",server_id="2a"}', values: "1x20" }
     alert_rule_test:
       - eval_time: 10m
         alertname: QuorateSpaceLow
         exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, instance: a }
+          - exp_labels: { severity: warning, job: quorate }
             exp_annotations:
-              summary: a has used 90% of its quota
+              summary: The store has used 90% of its quota
               description: When the quota is reached, writes are refused. Compact the history, delete keys, or raise --quota-backend-bytes.
-              runbook: The store is full
+              runbook: docs/operations/troubleshooting.md#the-store-is-full
       - eval_time: 10m
         alertname: QuorateAlarm
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate, alarm: nospace, member: 2a }
             exp_annotations:
-              summary: Alarm nospace of member 2a
+              summary: Alarm nospace of member a
               description: Writes are refused until it is disarmed.
-              runbook: The store is full
+              runbook: docs/operations/troubleshooting.md#the-store-is-full
   - name: idempotency keys
     interval: 1m
     input_series:
@@ -144,16 +295,16 @@ tests:
       - eval_time: 10m
         alertname: QuorateIdempotencyKeysHigh
         exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, instance: a }
+          - exp_labels: { severity: warning, job: quorate }
             exp_annotations:
               summary: Idempotency keys have used 90% of their share of the quota
               description: At the limit, calls with a new key are refused. quorate doctor names the store. Raise its quota, or use fewer keys.
-              runbook: New idempotency keys are refused
-          - exp_labels: { severity: warning, job: quorate, instance: a, namespace: shop }
+              runbook: docs/operations/troubleshooting.md#new-idempotency-keys-are-refused
+          - exp_labels: { severity: warning, job: quorate, namespace: shop }
             exp_annotations:
               summary: Idempotency keys have used 100% of their share of the quota
               description: At the limit, calls with a new key are refused. quorate doctor names the store. Raise its quota, or use fewer keys.
-              runbook: New idempotency keys are refused
+              runbook: docs/operations/troubleshooting.md#new-idempotency-keys-are-refused
   - name: space and alarms of namespaces
     interval: 1m
     input_series:
@@ -168,7 +319,7 @@ tests:
             exp_annotations:
               summary: Namespace shop has used 90% of its quota
               description: Compact its history, delete keys, or raise --namespace-quota-bytes.
-              runbook: The store is full
+              runbook: docs/operations/troubleshooting.md#the-store-is-full
       - eval_time: 10m
         alertname: QuorateNamespaceAlarm
         exp_alerts:
@@ -176,7 +327,7 @@ tests:
             exp_annotations:
               summary: Alarm nospace in namespace shop
               description: Writes to this namespace are refused until it is disarmed.
-              runbook: The store is full
+              runbook: docs/operations/troubleshooting.md#the-store-is-full
   - name: a slow disk
     interval: 1m
     input_series:
@@ -191,7 +342,7 @@ tests:
             exp_annotations:
               summary: The disk of a is slow
               description: "One disk sync in a hundred takes 1.01888 s. Every write waits for a sync."
-              runbook: Requests are slow or fail
+              runbook: docs/operations/troubleshooting.md#requests-are-slow-or-fail
   - name: one member fails its requests over HTTP, another one those over gRPC; being asked for its health is no request
     interval: 1m
     input_series:
@@ -215,12 +366,12 @@ tests:
             exp_annotations:
               summary: 10% of the requests to a fail
               description: The errors come from the member, not from its clients. Clients that know other members use those.
-              runbook: Requests are slow or fail
+              runbook: docs/operations/troubleshooting.md#requests-are-slow-or-fail
           - exp_labels: { severity: warning, job: quorate, instance: b }
             exp_annotations:
               summary: 20% of the requests to b fail
               description: The errors come from the member, not from its clients. Clients that know other members use those.
-              runbook: Requests are slow or fail
+              runbook: docs/operations/troubleshooting.md#requests-are-slow-or-fail
   - name: slow requests
     interval: 1m
     input_series:
@@ -235,7 +386,7 @@ tests:
             exp_annotations:
               summary: a is slow
               description: One request in a hundred takes 2.038s or longer.
-              runbook: Requests are slow or fail
+              runbook: docs/operations/troubleshooting.md#requests-are-slow-or-fail
   - name: near a limit
     interval: 1m
     input_series:
@@ -251,7 +402,7 @@ tests:
             exp_annotations:
               summary: a is close to its limit of watches
               description: Beyond it, clients are refused. Find the client that uses so much, or give the member more memory.
-              runbook: Requests are slow or fail
+              runbook: docs/operations/troubleshooting.md#requests-are-slow-or-fail
   - name: a target that rejects most messages
     interval: 1m
     input_series:
@@ -265,7 +416,7 @@ tests:
             exp_annotations:
               summary: Most attempts to push messages fail
               description: Messages wait for their retries. GET /v1/targets shows the last error of each target.
-              runbook: A job has stopped or keeps failing
+              runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
   - name: each stopped schedule raises one alert, however many members report it
     interval: 1m
     input_series:
@@ -281,7 +432,7 @@ tests:
             exp_annotations:
               summary: The schedule nightly in shop has stopped or keeps failing
               description: Run quorate doctor for the cause.
-              runbook: A job has stopped or keeps failing
+              runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
       - eval_time: 16m
         alertname: QuorateJobProblem
         exp_alerts:
@@ -290,7 +441,7 @@ tests:
             exp_annotations:
               summary: The schedule hourly in shop has stopped or keeps failing
               description: Run quorate doctor for the cause.
-              runbook: A job has stopped or keeps failing
+              runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
   - name: the dead letters of each queue raise one alert at once, until they are gone
     interval: 1m
     input_series:
@@ -305,12 +456,12 @@ tests:
             exp_annotations:
               summary: "Dead letters of the queue mail in shop: 5"
               description: They are not delivered again until you retry them. The console's overview leads to their errors.
-              runbook: A job has stopped or keeps failing
+              runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
           - exp_labels: { severity: warning, job: quorate, name: bills, namespace: shop }
             exp_annotations:
               summary: "Dead letters of the queue bills in shop: 1"
               description: They are not delivered again until you retry them. The console's overview leads to their errors.
-              runbook: A job has stopped or keeps failing
+              runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
       - { eval_time: 4m, alertname: QuorateDeadLetters, exp_alerts: [] }
   - name: each service that is down raises one alert after a minute, also if its callers move to another member
     interval: 1m
@@ -330,8 +481,8 @@ tests:
             exp_labels: { severity: critical, job: quorate, name: prices, namespace: shop }
             exp_annotations:
               summary: The service prices in shop is down
-              description: Callers keep asking for it, and it has no usable instance. Run quorate doctor for the cause.
-              runbook: A service is down
+              description: It has no usable instance, although it is required or callers keep asking for it. Run quorate doctor for the cause.
+              runbook: docs/operations/troubleshooting.md#a-service-is-down
       - eval_time: 7m
         alertname: QuorateServiceDown
         exp_alerts:
@@ -339,8 +490,8 @@ tests:
           - exp_labels: { severity: critical, job: quorate, name: orders, namespace: prod, exported_namespace: shop }
             exp_annotations:
               summary: The service orders in shop is down
-              description: Callers keep asking for it, and it has no usable instance. Run quorate doctor for the cause.
-              runbook: A service is down
+              description: It has no usable instance, although it is required or callers keep asking for it. Run quorate doctor for the cause.
+              runbook: docs/operations/troubleshooting.md#a-service-is-down
       - { eval_time: 11m, alertname: QuorateServiceDown, exp_alerts: [] }
   - name: a service without a usable instance is a warning, unless a member has callers for it
     interval: 1m
@@ -364,7 +515,7 @@ tests:
             exp_annotations:
               summary: All instances of the service import in shop have expired or are critical
               description: No caller is known to ask for it. If they have expired, this warning ends after an hour.
-              runbook: A service is down
+              runbook: docs/operations/troubleshooting.md#a-service-is-down
       - eval_time: 6m
         alertname: QuorateServiceOutOfTraffic
         exp_alerts:
@@ -372,21 +523,69 @@ tests:
             exp_annotations:
               summary: The service reports in shop is out of traffic
               description: All its instances are draining, in maintenance or have weight 0. No caller is known to ask for it.
-              runbook: A service is down
-  - name: requests for names without a known instance are one warning
+              runbook: docs/operations/troubleshooting.md#a-service-is-down
+  - name: a required service has too few instances, then none, and then enough
     interval: 1m
     input_series:
-      - { series: 'quorate_services_unknown{job="quorate",instance="a",namespace="shop"}', values: "1 2 3x8" }
+      - { series: 'up{job="quorate",instance="a"}', values: "1x30" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x30" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x30" }
+      - { series: 'quorate_service_instances_missing{job="quorate",instance="a",name="orders",namespace="shop"}', values: "1x9 stale" }
+      - { series: 'quorate_service_instances_missing{job="quorate",instance="b",name="orders",namespace="shop"}', values: "1x9 stale" }
+      - { series: 'quorate_service_outage{job="quorate",instance="a",name="orders",namespace="shop"}', values: "_x10 1x4 stale" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="QuorateServiceBelowMinimum",name="orders"}', value: 1 }
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="QuorateServiceBelowMinimum",name="orders"}', value: 1 }
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{alertname="QuorateServiceBelowMinimum",name="orders"}', value: 1 }
+          - { labels: '{alertname="QuorateServiceDown",name="orders"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+  - name: a required service that loses all its instances raises one alert, which the loss of the store does not resolve
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x14 0x9" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x14 stale" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x14 stale" }
+      - { series: 'quorate_service_instances_missing{job="quorate",instance="a",name="orders",namespace="shop"}', values: "2 stale" }
+      - { series: 'quorate_service_outage{job="quorate",instance="a",name="orders",namespace="shop"}', values: "_ 1x13 stale" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{alertname="QuorateServiceDown",name="orders"}', value: 1 }
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - { labels: '{alertname="QuorateServiceDown",name="orders"}', value: 1 }
+          - { labels: '{alertname="QuorateMajorityDown"}', value: 1 }
+  - name: a name without a known instance is one warning, however many members report it
+    interval: 1m
+    input_series:
+      - { series: 'quorate_service_unknown{job="quorate",instance="a",name="ordres",namespace="shop"}', values: "1x10" }
+      - { series: 'quorate_service_unknown{job="quorate",instance="b",name="ordres",namespace="shop"}', values: "1x10" }
     alert_rule_test:
       - { eval_time: 4m, alertname: QuorateServiceUnknown, exp_alerts: [] }
       - eval_time: 6m
         alertname: QuorateServiceUnknown
         exp_alerts:
-          - exp_labels: { severity: warning, job: quorate, namespace: shop }
+          - exp_labels: { severity: warning, job: quorate, name: ordres, namespace: shop }
             exp_annotations:
-              summary: Callers in shop keep asking for a service of which no instance is known
-              description: Its name may be wrong, or its last instance is older than the history. Run quorate doctor for the name.
-              runbook: A service is down
+              summary: Callers keep asking for the unknown service ordres in shop
+              description: The name or the namespace may be wrong, or its last instance is older than the history.
+              runbook: docs/operations/troubleshooting.md#a-service-is-down
   - name: a replaced token that ends after 7 hours is still sent, and then refused
     interval: 1m
     input_series:
@@ -407,7 +606,7 @@ tests:
             exp_annotations:
               summary: A token that app in shop may need ends soon, or has ended
               description: Run quorate doctor for the time and the remedy.
-              runbook: The token of an app expires
+              runbook: docs/operations/troubleshooting.md#the-token-of-an-app-expires
       - { eval_time: 2h, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
       - eval_time: 3h
         alertname: QuorateAppTokenExpiring
@@ -416,7 +615,7 @@ tests:
             exp_annotations:
               summary: A token that app in shop is still sending ends in 4h 0m 0s
               description: The store refuses its requests from then on. Run quorate doctor for the remedy.
-              runbook: The token of an app expires
+              runbook: docs/operations/troubleshooting.md#the-token-of-an-app-expires
       - { eval_time: 7h, alertname: QuorateAppTokenRefused, exp_alerts: [] }
       - eval_time: 7h1m
         alertname: QuorateAppTokenRefused
@@ -425,7 +624,7 @@ tests:
             exp_annotations:
               summary: app in shop keeps sending a token that has ended
               description: The store refuses these requests. Run quorate doctor for the remedy.
-              runbook: The token of an app expires
+              runbook: docs/operations/troubleshooting.md#the-token-of-an-app-expires
       - { eval_time: 7h1m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
   - name: a rotation that is deployed within half an hour is quiet, and a last token that is not known to be sent is only a warning
     interval: 1m
@@ -437,23 +636,38 @@ tests:
       - { eval_time: 61m, alertname: QuorateAppTokenExpiring, exp_alerts: [] }
       - { eval_time: 61m, alertname: QuorateAppTokenRefused, exp_alerts: [] }
       - { eval_time: 61m, alertname: QuorateAppTokenExpiresSoon, exp_alerts: *app-ends }
-  - name: a partition differs from a member that is down
+  - name: a member that is cut off raises one alert, and one that is down is no partition
     interval: 1m
     input_series:
-      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="b2"}', values: "1x5 0x15" }
-      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="c3"}', values: "1x5 0x15" }
-      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b2"}', values: "1x5 stale" }
-      - { series: 'etcd_server_id{job="quorate",instance="c",server_id="c3"}', values: "1x20" }
-    alert_rule_test:
-      - { eval_time: 5m, alertname: QuorateNetworkPartition, exp_alerts: [] }
-      - eval_time: 8m
-        alertname: QuorateNetworkPartition
-        exp_alerts:
-          - exp_labels: { severity: critical, job: quorate, instance: a, To: c3 }
-            exp_annotations:
-              summary: "Network partition: a cannot reach member c3"
-              description: Both members are running. Repair the network between them, and do not use --force-new-cluster.
-              runbook: Network partition
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x20" }
+      - { series: 'up{job="quorate",instance="c"}', values: "1x9 0x10" }
+      - { series: 'etcd_server_id{job="quorate",instance="c",server_id="c1"}', values: "1x9 stale" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="c"}', values: "1x2 0x6 stale" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="a",server_id="a1"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="b",server_id="b1"}', values: "1x20" }
+      - { series: 'quorate_member_info{job="quorate",instance="a",kind="voter",name="c",server_id="c1"}', values: "1x20" }
+      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "3x20" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="a",To="c1"}', values: "1x2 0x17" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="b",To="c1"}', values: "1x2 0x17" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="c",To="a1"}', values: "1x2 0x6 stale" }
+      - { series: 'quorate_peer_connected{job="quorate",instance="c",To="b1"}', values: "1x2 0x6 stale" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 9m
+        exp_samples:
+          - { labels: '{alertname="QuorateNetworkPartition"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{alertname="QuorateMajorityAtRisk",name="c"}', value: 1 }
   - name: certificates that expire in 30 days, in 3 days and in an hour, of which the last is renewed
     interval: 1m
     input_series:
@@ -474,7 +688,7 @@ tests:
             exp_annotations:
               summary: A certificate in --cert-file of a expires in 3d 0h 0m 0s
               description: Replace the file. The member reloads it without a restart.
-              runbook: A certificate expires
+              runbook: docs/operations/troubleshooting.md#a-certificate-expires
       - eval_time: 3m
         alertname: QuorateCertificateExpiring
         exp_alerts:
@@ -482,7 +696,7 @@ tests:
             exp_annotations:
               summary: A certificate in --peer-cert-file of a has expired, or expires within a day
               description: New connections that depend on it are refused from then on. Replace the file.
-              runbook: A certificate expires
+              runbook: docs/operations/troubleshooting.md#a-certificate-expires
       - { eval_time: 10m, alertname: QuorateCertificateExpiring, exp_alerts: [] }
   - name: hourly backups fail from the second one on
     interval: 5m
@@ -501,7 +715,7 @@ tests:
             exp_annotations:
               summary: Backups fail repeatedly
               description: Search the log of the leader for "backup failed".
-              runbook: Monitor backups
+              runbook: docs/operations/backup-and-restore.md#monitor-backups
       - eval_time: 140m
         alertname: QuorateBackupTooOld
         exp_alerts:
@@ -509,7 +723,27 @@ tests:
             exp_annotations:
               summary: No backup has succeeded for two intervals
               description: Search the log of the leader for "backup failed".
-              runbook: Monitor backups
+              runbook: docs/operations/backup-and-restore.md#monitor-backups
+  - name: backups fail for ten minutes, and then succeed
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x99" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x99" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x99" }
+      - { series: 'quorate_backup_interval_seconds{job="quorate",instance="a"}', values: "3600x99" }
+      - { series: 'quorate_backup_last_success_timestamp_seconds{job="quorate",instance="a"}', values: "1x70 4260x20" }
+      - { series: 'quorate_backup_failures_total{job="quorate",instance="a"}', values: "0x60 1+1x9 10x20" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 65m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 70m
+        exp_samples:
+          - { labels: '{alertname="QuorateBackupFailing"}', value: 1 }
+      - expr: *firing
+        eval_time: 71m
+        exp_samples: []
   - name: a healthy release hides neither the overdue backup nor the lost quorum of another
     interval: 5m
     input_series:
@@ -520,6 +754,7 @@ tests:
       - { series: 'up{job="quorate",release="production",instance="a"}', values: "0x40" }
       - { series: 'up{job="quorate",release="staging",instance="b"}', values: "1x40" }
       - { series: 'up{job="quorate",release="staging",instance="c"}', values: "1x40" }
+      - { series: 'etcd_server_has_leader{job="quorate",release="staging",instance="b"}', values: "1x40" }
     alert_rule_test:
       - eval_time: 140m
         alertname: QuorateBackupTooOld
@@ -528,15 +763,15 @@ tests:
             exp_annotations:
               summary: No backup has succeeded for two intervals
               description: Search the log of the leader for "backup failed".
-              runbook: Monitor backups
+              runbook: docs/operations/backup-and-restore.md#monitor-backups
       - eval_time: 10m
         alertname: QuorateMajorityDown
         exp_alerts:
           - exp_labels: { severity: critical, job: quorate, release: production }
             exp_annotations:
               summary: "Quorum lost: nothing can be written"
-              description: "1 members do not answer, and the others are not a majority."
-              runbook: Quorum lost
+              description: No member that answers has a leader. Run quorate doctor for the members that are down or cut off.
+              runbook: docs/operations/troubleshooting.md#quorum-lost
   - name: all pods of one cluster are pending, briefly and then for hours
     interval: 1m
     input_series:
@@ -553,7 +788,7 @@ tests:
             exp_annotations: &no-members
               summary: Prometheus finds no member of the cluster
               description: All pods are pending or deleted, or the members are not scraped. If you have removed the cluster, silence this alert for a day.
-              runbook: No pod is running
+              runbook: docs/operations/helm.md#no-pod-is-running
       - { eval_time: 3h, alertname: QuorateNoMembers, exp_alerts: *shop-is-missing }
       - { eval_time: 195m, alertname: QuorateNoMembers, exp_alerts: [] }
   - name: the only cluster has never had a pod, then has one and loses it
