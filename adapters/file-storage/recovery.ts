@@ -147,24 +147,16 @@ class Recovery {
     this.#replay.needed = (covered?.index ?? 0) + 1;
     const start = covered === undefined ? 0 : await this.#firstNeeded(covered.index);
     if (start === 0 && this.#segments[0]!.number === 1) this.#expected.number = 1;
-    let current = start;
-    let end = SEGMENT_HEADER_BYTES;
-    for (;;) {
-      end = this.#walk(await this.#load(current));
-      const following = current + 1 < this.#segments.length ? await this.#load(current + 1) : undefined;
-      if (following === undefined || !this.#follows(readHeader(following.buffer, SEGMENT_HEADER_BYTES))) break;
-      this.#unrecordedBatch = (await this.#load(current)).header?.nextBatch === null ? this.#expected.number : null;
-      this.#loaded.delete(current);
-      current++;
-    }
+    const { current, end } = await this.#walkFrom(start);
     await this.#classify(current, end);
     await this.#checkEnd(current, end);
     const base = this.#replay.base ?? 1;
     const remains = await this.#findRemains(current, end);
     const entries = this.#takeEntries();
-    const needed = entries[0]?.data === NOT_NEEDED ? this.#replay.needed : base;
+    const firstWithData = entries[0]?.data === NOT_NEEDED ? this.#replay.needed : base;
+    const hasSkipped = start > 0 || firstWithData > base;
     const usable = await covered?.findUsable(this.#replay.marks);
-    if (usable !== undefined && needed > usable + 1 && (start > 0 || needed > base)) return usable;
+    if (hasSkipped && usable !== undefined && firstWithData > usable + 1) return usable;
     for (const segment of this.#segments.slice(0, start)) segment.maxIndex = base - 1;
     await this.#clear(remains);
     return {
@@ -182,6 +174,17 @@ class Recovery {
       lastBatch: this.#lastBatch,
       repairs: this.#repairs,
     };
+  }
+
+  /** Replays the segments from a position on, while each continues the one before. @returns the last one, and the end of its batches */
+  async #walkFrom(start: number): Promise<{ readonly current: number; readonly end: number }> {
+    for (let current = start; ; current++) {
+      const end = this.#walk(await this.#load(current));
+      const following = current + 1 < this.#segments.length ? await this.#load(current + 1) : undefined;
+      if (following === undefined || !this.#follows(readHeader(following.buffer, SEGMENT_HEADER_BYTES))) return { current, end };
+      this.#unrecordedBatch = (await this.#load(current)).header?.nextBatch === null ? this.#expected.number : null;
+      this.#loaded.delete(current);
+    }
   }
 
   /** The state in a snapshot needs much memory, so that of the segments is freed before it is read, unless entries fill most of it. */

@@ -252,35 +252,13 @@ export class MemberStore implements Store {
     return { kvs, isCut: budget.isSpent };
   }
 
-  async txn(
-    request: TxnRequest,
-    { signal, serializable = false, session, hidesPrevious = false, leavesLazy = false, bytesMax = Infinity }: MemberTxnOptions = {},
-  ): Promise<TxnResult & AsOf> {
+  async txn(request: TxnRequest, options: MemberTxnOptions = {}): Promise<TxnResult & AsOf> {
+    const { signal, serializable = false, session, hidesPrevious = false } = options;
     signal?.throwIfAborted();
     checkTxn(request, this.#options.maxTxnOps);
     if (isReadOnly(request)) {
       if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
-      const { store } = this.#member;
-      const read = (): TxnResult & AsOf => {
-        const result = store.readTxn(request);
-        const [operation, response] = [request.success[0], result.responses[0]];
-        // This is how the client reads a range.
-        if (operation?.op === "range" && response?.op === "range") {
-          // Reading `kvs` of a lazy list would load all its keys at once.
-          this.#recordServiceRequest(operation, response.kept !== undefined || response.kvs.length > 0);
-        }
-        return { ...result, revision: store.revision };
-      };
-      const scheduled = async (): Promise<TxnResult & AsOf> => {
-        const result = await this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found)));
-        return leavesLazy || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
-      };
-      try {
-        return await (leavesLazy ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
-      } catch (error) {
-        if (!isQuorateError(error) || error.reason !== "tooManyKeys" || unlimitedRanges(request) > 1) throw error;
-        return searchInSlices(store, request, this.#options.scheduler.pause, signal);
-      }
+      return await this.#readTxn(request, options);
     }
     if (!hidesPrevious) checkPrevious(this.#member.store, request);
     const attributes = session === undefined ? this.#options.txnAttributes : { ...this.#options.txnAttributes, session };
@@ -300,6 +278,32 @@ export class MemberStore implements Store {
       await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });
     }
     return { ...result, revision };
+  }
+
+  /** Reads the local state, when the scheduler allows it. */
+  async #readTxn(request: TxnRequest, { signal, leavesLazy = false, bytesMax = Infinity }: MemberTxnOptions): Promise<TxnResult & AsOf> {
+    const { store } = this.#member;
+    const read = (): TxnResult & AsOf => {
+      const result = store.readTxn(request);
+      const [operation, response] = [request.success[0], result.responses[0]];
+      // This is how the client reads a range.
+      if (operation?.op === "range" && response?.op === "range") {
+        // Reading `kvs` of a lazy list would load all its keys at once.
+        this.#recordServiceRequest(operation, response.kept !== undefined || response.kvs.length > 0);
+      }
+      return { ...result, revision: store.revision };
+    };
+    const scheduled = async (): Promise<TxnResult & AsOf> => {
+      const result = await this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found)));
+      return leavesLazy || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
+    };
+    try {
+      return await (leavesLazy ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
+    } catch (error) {
+      const isTooLong = isQuorateError(error) && error.reason === "tooManyKeys";
+      if (!isTooLong || unlimitedRanges(request) > 1) throw error;
+      return searchInSlices(store, request, this.#options.scheduler.pause, signal);
+    }
   }
 
   watch(request: WatchRequest): AsyncIterable<WatchBatch> {

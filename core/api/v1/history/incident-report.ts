@@ -403,21 +403,17 @@ function atRisk({ memberId }: IncidentInput, members: readonly SeenMember[]): Di
 /** Alarms are reported separately. */
 const withoutAlarms = (problems: readonly string[]): readonly string[] => problems.filter((problem) => !problem.startsWith("alarm "));
 
-function seenMembers({ memberId, status, members, links, facts, isAdmin, askedMs = 0, nowMs = 0 }: IncidentInput): readonly SeenMember[] {
+function seenMembers(input: IncidentInput): readonly SeenMember[] {
+  const { status, members, facts, isAdmin } = input;
   const newest = Math.max(status.raftIndex, ...[...(facts?.values() ?? [])].map(({ raftIndex }) => raftIndex));
   const seen = members.map(({ id, name, learner }): SeenMember => {
-    const link = links.find(({ peer }) => peer === id);
-    const isHere = id === memberId || link === undefined; // without connections, a store has one member
     const reported = facts?.get(id);
-    const { heardAt = nowMs } = link ?? {};
-    const isSilent = !isHere && link.connected && reported === undefined && heardAt < askedMs && nowMs - askedMs >= SILENT_MS;
-    const since = isHere ? undefined : isSilent ? heardAt : link.changedAt;
-    const problem = isSilent ? NO_ANSWER : ((isHere ? null : link.problem) ?? problemsOf(reported).join("; "));
+    const { reachable, since, problem = problemsOf(reported).join("; ") } = contactWith(id, input);
     return {
       id,
       name: name === "" ? hexId(id) : name,
       role: learner ? "learner" : id === status.leaderId ? "leader" : "follower",
-      reachable: isHere || (link.connected && !isSilent),
+      reachable,
       ...(problem === "" ? {} : { problem }),
       ...(since === undefined ? {} : { since: Math.floor(since) }),
       ...(reported === undefined ? {} : reportedFields(reported, newest)),
@@ -425,6 +421,23 @@ function seenMembers({ memberId, status, members, links, facts, isAdmin, askedMs
     };
   });
   return seen.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/** What the reporting member knows about its connection to a member. */
+interface Contact {
+  readonly reachable: boolean;
+  readonly since?: number | undefined;
+  readonly problem?: string | undefined;
+}
+
+function contactWith(id: string, { memberId, links, facts, askedMs = 0, nowMs = 0 }: IncidentInput): Contact {
+  const link = links.find(({ peer }) => peer === id);
+  if (id === memberId || link === undefined) return { reachable: true }; // without connections, a store has one member
+  const { heardAt = nowMs } = link;
+  const hasReacted = facts?.has(id) === true || heardAt >= askedMs;
+  const isSilent = link.connected && !hasReacted && nowMs - askedMs >= SILENT_MS;
+  if (isSilent) return { reachable: false, since: heardAt, problem: NO_ANSWER };
+  return { reachable: link.connected, since: link.changedAt, problem: link.problem ?? undefined };
 }
 
 function problemsOf({ problems = [], freeBytes = null }: Partial<SeenFacts> = {}): readonly string[] {
