@@ -442,6 +442,20 @@ tests:
               summary: The schedule hourly in shop has stopped or keeps failing
               description: Run quorate doctor for the cause.
               runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
+  - name: the problem of a job that only the leader knows is not resolved by the loss of that member, and then of quorum
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x9 0x5 1x4" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x10 0x4 1x4" }
+      - { series: 'quorate_job_failing{job="quorate",instance="b",kind="target",name="mail",namespace="shop"}', values: "1x9 stale" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 14m
+        exp_samples:
+          - { labels: '{alertname="QuorateJobProblem",name="mail"}', value: 1 }
+          - { labels: '{alertname="QuorateMajorityDown"}', value: 1 }
+      - { expr: *firing, eval_time: 16m, exp_samples: [] }
   - name: the dead letters of each queue raise one alert at once, until they are gone
     interval: 1m
     input_series:

@@ -28,6 +28,11 @@ groups:
       # If all targets disappear, this lasts until QuorateNoMembers has fired.
       - record: quorate:cluster_leaderless
         expr: group by (job, release) (last_over_time(up{job="quorate"}[5m])) unless on (job, release) etcd_server_has_leader{job="quorate"} == 1
+      # A member that stops takes its metrics with it, which does not mean that the problems that it has reported are over.
+      - record: quorate:alert_held
+        expr: |
+          ALERTS{job="quorate", alertstate="firing"}
+            and on (job, release) (quorate:cluster_leaderless or (up{job="quorate"} == 0 and max_over_time(up{job="quorate"}[2m]) == 1))
       # A pending pod has no address, so Prometheus drops its target instead of reporting `up` as 0.
       # The first part finds a cluster that has disappeared within a day. The second has no time limit, but only applies if none is left.
       - alert: QuorateNoMembers
@@ -223,7 +228,10 @@ groups:
           description: When the quota is reached, writes are refused. Compact the history, delete keys, or raise --quota-backend-bytes.
           runbook: docs/operations/troubleshooting.md#the-store-is-full
       - alert: QuorateAlarm
-        expr: max by (job, release, alarm, member) (quorate_alarm{job="quorate"}) > 0
+        expr: |
+          max by (job, release, alarm, member) (
+            quorate_alarm{job="quorate"} or quorate:alert_held{alertname="QuorateAlarm"}
+          ) > 0
         labels: { severity: critical }
         annotations:
           # The name is no label, because the alarm outlasts a member that is replaced.
@@ -258,7 +266,10 @@ groups:
           description: At the limit, calls with a new key are refused. quorate doctor names the store. Raise its quota, or use fewer keys.
           runbook: docs/operations/troubleshooting.md#new-idempotency-keys-are-refused
       - alert: QuorateNamespaceAlarm
-        expr: max by (job, release, namespace, exported_namespace, alarm) (quorate_namespace_alarm{job="quorate"}) > 0
+        expr: |
+          max by (job, release, namespace, exported_namespace, alarm) (
+            quorate_namespace_alarm{job="quorate"} or quorate:alert_held{alertname="QuorateNamespaceAlarm"}
+          ) > 0
         labels: { severity: critical }
         annotations:
           summary: "Alarm {{ $labels.alarm }} in namespace {{ or $labels.exported_namespace $labels.namespace }}"
@@ -304,7 +315,10 @@ groups:
           runbook: docs/operations/troubleshooting.md#a-job-has-stopped-or-keeps-failing
       # The following rules keep the name of the job, queue, service or user, so that each notifies by itself and can be silenced alone.
       - alert: QuorateJobProblem
-        expr: max by (job, release, namespace, exported_namespace, kind, name) (quorate_job_failing{job="quorate"}) > 0
+        expr: |
+          max by (job, release, namespace, exported_namespace, kind, name) (
+            quorate_job_failing{job="quorate"} or quorate:alert_held{alertname="QuorateJobProblem"}
+          ) > 0
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -321,8 +335,7 @@ groups:
       - alert: QuorateServiceDown
         expr: |
           max by (job, release, namespace, exported_namespace, name) (
-            quorate_service_outage{job="quorate"}
-            or (ALERTS{alertname="QuorateServiceDown", alertstate="firing"} and on (job, release) quorate:cluster_leaderless)
+            quorate_service_outage{job="quorate"} or quorate:alert_held{alertname="QuorateServiceDown"}
           ) > 0
         for: 1m
         labels: { severity: critical }
@@ -368,7 +381,10 @@ groups:
           description: All its instances are draining, in maintenance or have weight 0. No caller is known to ask for it.
           runbook: docs/operations/troubleshooting.md#a-service-is-down
       - alert: QuorateServiceUnknown
-        expr: group by (job, release, namespace, exported_namespace, name) (quorate_service_unknown{job="quorate"})
+        expr: |
+          group by (job, release, namespace, exported_namespace, name) (
+            quorate_service_unknown{job="quorate"} or quorate:alert_held{alertname="QuorateServiceUnknown"}
+          )
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -395,7 +411,10 @@ groups:
           description: The store refuses its requests from then on. Run quorate doctor for the remedy.
           runbook: docs/operations/troubleshooting.md#the-token-of-an-app-expires
       - alert: QuorateAppTokenRefused
-        expr: group by (job, release, namespace, exported_namespace, user) (quorate_app_token_end_timestamp_seconds{job="quorate", use="failing"})
+        expr: |
+          group by (job, release, namespace, exported_namespace, user) (
+            quorate_app_token_end_timestamp_seconds{job="quorate", use="failing"} or quorate:alert_held{alertname="QuorateAppTokenRefused"}
+          )
         for: 1m
         labels: { severity: critical }
         annotations:
