@@ -312,6 +312,17 @@ export class MsgpackReader {
     return length;
   }
 
+  /** Like `bytes`, but without a copy, so the result changes with the data. */
+  bytesInPlace(): Uint8Array {
+    const length = this.skipBytes();
+    return this.#data.subarray(this.#at - length, this.#at);
+  }
+
+  /** The length of the header of a byte string that begins with this tag. */
+  static bytesHeadOf(tag: number): number {
+    return tag === 0xc4 ? 2 : tag === 0xc5 ? 3 : 5;
+  }
+
   #bytesLength(): number {
     const tag = this.byte();
     const length = tag === 0xc4 ? this.#unsigned(1) : tag === 0xc5 ? this.#unsigned(2) : tag === 0xc6 ? this.#unsigned(4) : -1;

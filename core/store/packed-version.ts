@@ -2,7 +2,7 @@
  * Versions in their snapshot encoding (docs/formats/snapshot.md). Converting a snapshot or etcd data only copies these bytes, without
  * allocating objects or strings for millions of versions.
  */
-import { ascii } from "../bytes/bytes.ts";
+import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { MsgpackReader, MsgpackWriter } from "../bytes/msgpack.ts";
 import { type LeaseId, NO_LEASE } from "./command.ts";
 import { type ReadVersion, type StoredVersion, type VersionNumbers } from "./mvcc/version.ts";
@@ -83,6 +83,28 @@ export function* newestOf(versions: Iterable<PackedVersion>): Generator<PackedVe
     hash = version.hash;
   }
   if (isLive) yield last();
+}
+
+/**
+ * Skips the versions of all keys that are less than `first`, without decoding them.
+ * @param versions in order of key
+ */
+export function* startingAt(versions: Iterable<PackedVersion>, first: Bytes): Generator<PackedVersion, void, void> {
+  let isReached = false;
+  for (const version of versions) {
+    isReached ||= !version.hasSameKey && !hasKeyBefore(version, first);
+    if (isReached) yield version;
+  }
+}
+
+function hasKeyBefore({ view, from, restAt }: PackedVersion, other: Bytes): boolean {
+  const keyAt = from + MsgpackReader.bytesHeadOf(view.getUint8(from));
+  const common = Math.min(restAt - keyAt, other.length);
+  for (let at = 0; at < common; at++) {
+    const order = view.getUint8(keyAt + at) - other.charCodeAt(at);
+    if (order !== 0) return order < 0;
+  }
+  return common < other.length;
 }
 
 /** Decodes versions, which must all have different keys. */

@@ -1,6 +1,6 @@
 /** What becomes of the jobs and tokens of all stores when a whole cluster is restored. */
 import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
-import { describeJobs, planRestoredJobs, restoreCommandOf } from "../../core/api/v1/jobs/restored-jobs.ts";
+import { RECIPE_KEYS, describeJobs, planRestoredJobs, restoreCommandOf } from "../../core/api/v1/jobs/restored-jobs.ts";
 import type { Command, CommandBody } from "../../core/store/command.ts";
 import { restoredKey } from "../../core/tokens/restored-key.ts";
 import type { SavedState } from "./saved-state.ts";
@@ -16,8 +16,8 @@ export interface ClusterJobs {
 export function planClusterJobs(saved: SavedState, isCopy: boolean, label: string): ClusterJobs {
   const plan: ClusterJobs = { commands: [], notices: [] };
   for (const { name, generation, keys } of [
-    { name: DEFAULT_NAMESPACE, generation: 0, keys: saved.newest() },
-    ...saved.newestOfNamespaces(),
+    { name: DEFAULT_NAMESPACE, generation: 0, keys: saved.newest(RECIPE_KEYS.key) },
+    ...saved.newestOfNamespaces(RECIPE_KEYS.key),
   ]) {
     const store = saved.namespaces.get(name) ?? saved;
     const jobs = planRestoredJobs(keys, { revision: store.header.revision, isCopy });

@@ -72,9 +72,7 @@ async function expectSame(saved: SavedState, whole: () => Promise<StateMachine>,
 test("streaming restore of a backup", async () => {
   for (let seed = 1; seed <= LOGS; seed++) {
     const snapshot = bytesOf(stateOf(seed));
-    const seal = new Seal(createHash("sha256"));
-    seal.add(snapshot);
-    const saved = await readBackup(InputFile.of("it", Buffer.concat([snapshot, ...seal.end()])));
+    const saved = await backupOf(snapshot);
     const whole = async (): Promise<StateMachine> => {
       const state = new StateMachine({ quotaBytes: 1e9 });
       await state.restore(Readable.from([snapshot]));
@@ -93,6 +91,57 @@ test("streaming restore of an etcd snapshot", async () => {
     const counted = await readEtcdSnapshot(file(), undefined, false);
     expect([counted.header, counted.keyCount], `seed ${seed}, without an order`).toEqual([saved.header, saved.keyCount]);
   }
+});
+
+/** A state whose default store and namespaces have each applied these commands. */
+function stateWith(names: readonly string[], commands: readonly CommandBody[]): StateMachine {
+  const state = new StateMachine({ quotaBytes: 1e9 });
+  const apply = (command: CommandBody): unknown => state.apply({ ...command, time: 0 }, { index: state.appliedIndex + 1, term: 1 });
+  apply({ kind: "rules", rules: NAMESPACE_STATE_VERSION });
+  for (const command of commands) {
+    apply(command);
+    for (const name of names) apply({ kind: "namespace", name, command: command as StoreCommand });
+  }
+  return state;
+}
+
+function backupOf(snapshot: Buffer): Promise<SavedState> {
+  const seal = new Seal(createHash("sha256"));
+  seal.add(snapshot);
+  return readBackup(InputFile.of("it", Buffer.concat([snapshot, ...seal.end()])));
+}
+
+const SOURCES = {
+  "a backup": (state: StateMachine) => backupOf(bytesOf(state)),
+  "an etcd snapshot": (state: StateMachine) => readEtcdSnapshot(InputFile.of("it", bytesOf(state, writeEtcdSnapshot))),
+};
+
+test.each(Object.entries(SOURCES))("the keys of %s can be read from any key on, also in namespaces", async (_, save) => {
+  // The lengths need each size of header.
+  const long = [300, 70_000].flatMap((length) => ["/a", "/q/a"].map((start) => start.padEnd(length, "z")));
+  const keys = ["\x00", "/", "/q", "/q.", "/q/", "/q/a", "/q0", "\xff", ...long];
+  const removal: CommandBody = { kind: "delete", key: "/q/" as Bytes, end: "" as Bytes, prevKv: false };
+  const saved = await save(
+    stateWith(["one", "two"], [...["old", "new"].flatMap((value) => keys.map((key) => putOf(key, value))), removal]),
+  );
+  const textsOf = (versions: ReturnType<SavedState["newest"]>): string[] =>
+    Array.from(versions, ({ key, value }) => `${key}=${value as string}`);
+  for (const first of [...keys, "/p", "\xff\xff"] as Bytes[]) {
+    const remaining = keys.filter((key) => key >= first && key !== removal.key).toSorted();
+    const stores = [saved.newest(first), ...saved.newestOfNamespaces(first).map((namespace) => namespace.keys)];
+    const expected = remaining.map((key) => `${key}=new`);
+    expect(stores.map(textsOf), first.slice(0, 8)).toEqual([expected, expected, expected]);
+  }
+});
+
+test.each(Object.entries(SOURCES))("streaming restore of %s whose namespaces each fill several frames", async (_, save) => {
+  const puts = Array.from({ length: 3_000 }, (_unused, at) => putOf(`key${at % 2_500}`, `${at},`.repeat(200)));
+  const original = stateWith(["one", "two"], puts);
+  const saved = await save(original);
+  const restored = new StateMachine({ quotaBytes: 1e9 });
+  await restored.restore(Readable.from([Buffer.concat([...saved.renewed(POSITION, 0)])]));
+  const contentOf = (state: StateMachine) => state.namespaces().map(([name, within]) => [name, within.keyCount(), within.hash()]);
+  expect(contentOf(restored)).toEqual(contentOf(original));
 });
 
 test("the totals of an etcd's snapshot are the same however many keys are counted at once", () => {

@@ -1,9 +1,10 @@
 /** A saved state that can be larger than the memory: its totals, and ways to read the rest from its file. */
+import { type Bytes, ZERO } from "../../core/bytes/bytes.ts";
 import type { AuthView } from "../../core/store/auth/auth-store.ts";
 import { AuthStore } from "../../core/store/auth/auth-store.ts";
 import type { ReadVersion } from "../../core/store/mvcc/version.ts";
 import type { NamespaceLimits } from "../../core/store/namespace-limits.ts";
-import { newestOf, unpacked } from "../../core/store/packed-version.ts";
+import { newestOf, startingAt, unpacked } from "../../core/store/packed-version.ts";
 import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPosition } from "../../core/store/snapshot/snapshot.ts";
@@ -34,10 +35,13 @@ export interface SavedState extends SavedFile {
   readonly namespaces: ReadonlyMap<string, SavedState>;
   /** For a namespace: the limits that an administrator had set, if any. */
   readonly limits?: NamespaceLimits | undefined;
-  /** The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open. */
-  newest(): Iterable<ReadVersion>;
+  /**
+   * The newest version of each key that exists, in byte order. Each is only valid until the next one. The file must still be open.
+   * @param first keys before it are left out
+   */
+  newest(first?: Bytes): Iterable<ReadVersion>;
   /** `newest` of all namespaces, in one pass over the file. Read them in this order. */
-  newestOfNamespaces(): readonly NamespaceKeys[];
+  newestOfNamespaces(first: Bytes): readonly NamespaceKeys[];
   /**
    * The first snapshot of a new cluster with this state. Key versions are copied regardless of the state-machine version, because a new
    * cluster adopts the latest one immediately. Call it once; the file must still be open.
@@ -47,6 +51,8 @@ export interface SavedState extends SavedFile {
   /** This state with its history, in the format of a backup but without the checksum. The file must still be open. */
   snapshot(): Iterable<Uint8Array>;
 }
+
+const newestIn = (rows: SavedRows, first: Bytes): Iterable<ReadVersion> => unpacked(newestOf(startingAt(rows.versions(), first)));
 
 /** @param rows called each time that the state is read */
 export function savedState(file: SavedFile, totals: SavedTotals, rows: () => SavedRows): SavedState {
@@ -65,14 +71,14 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
         { ...savedState(file, within, () => rows().within(name)), limits: limits.get(name) },
       ]),
     ),
-    newest: () => unpacked(newestOf(rows().versions())),
-    newestOfNamespaces() {
+    newest: (first = ZERO) => newestIn(rows(), first),
+    newestOfNamespaces(first) {
       const all = rows();
       const generations = new Map(totals.registry?.map(({ name, generation }) => [name, generation]));
       return [...totals.namespaces.keys()].map((name) => ({
         name,
         generation: generations.get(name) ?? 0,
-        keys: unpacked(newestOf(all.within(name).versions())),
+        keys: newestIn(all.within(name), first),
       }));
     },
     snapshot: () => writeSnapshot(renewedSnapshot(totals, rows(), totals.header, 0)),

@@ -15,11 +15,11 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     auth,
     leases,
     namespaces: new Map(state.namespaces().map(([name, within]) => [name, savedInMemory(file, within)])),
-    newest: () => state.range(readOf({ key: ZERO, end: ZERO })).kvs,
-    newestOfNamespaces: () =>
+    newest: (first = ZERO) => state.range(readOf({ key: first, end: ZERO })).kvs,
+    newestOfNamespaces: (first) =>
       state
         .namespaces()
-        .map(([name, within]) => ({ name, generation: within.state.parent!.generation, keys: savedInMemory(file, within).newest() })),
+        .map(([name, within]) => ({ name, generation: within.state.parent!.generation, keys: savedInMemory(file, within).newest(first) })),
     snapshot: () => snapshotOf(state, { clusterId: "0", index: 0, term: 0 }, (source) => writeSnapshot(source)),
     renewed(position, bump) {
       resetForNewCluster(state, bump);

@@ -1,5 +1,4 @@
 /** Streams the versions and revisions of a snapshot, which must already be verified. */
-import { toUint8Array } from "../../bytes/bytes.ts";
 import { MsgpackReader } from "../../bytes/msgpack.ts";
 import type { OrderedRecord } from "../mvcc/frozen-versions.ts";
 import { VersionRow } from "../mvcc/version-row.ts";
@@ -49,7 +48,7 @@ export class SnapshotCursor implements SavedRows {
   }
 
   *#chunksOf(name: string): Generator<Uint8Array, void, void> {
-    for (const reader of this.#content(NAMESPACE, (first) => (first.bytes() as string) === name)) yield toUint8Array(reader.bytes());
+    for (const reader of this.#content(NAMESPACE, (first) => (first.bytes() as string) === name)) yield reader.bytesInPlace();
   }
 
   /**

@@ -1,5 +1,4 @@
 /** Reads and verifies snapshots. See snapshot.ts for the format. */
-import { toUint8Array } from "../../bytes/bytes.ts";
 import { crc32 } from "../../bytes/crc32.ts";
 import { MsgpackReader, errMalformed } from "../../bytes/msgpack.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
@@ -322,7 +321,7 @@ class StateReader<V extends { readonly hash: number }> {
     const name = reader.bytes() as string;
     let within = this.#namespaces.get(name);
     if (within === undefined) this.#namespaces.set(name, (within = new SnapshotReader(this.#sinkOf, this.#isLocal)));
-    within.add(toUint8Array(reader.bytes()));
+    within.add(reader.bytesInPlace());
   }
 
   #readTrailer(reader: MsgpackReader, fault: (what: string) => QuorateError): void {

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import type { Command } from "commander";
 import { NAMESPACES_PATH, type NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { DEFAULT_NAMESPACE, isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
-import { type RestoredJobs, describeJobs, planRestoredJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
+import { RECIPE_KEYS, type RestoredJobs, describeJobs, planRestoredJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { isTransient } from "../../../../core/recipes/retry.ts";
 import { versionBytes } from "../../../../core/store/mvcc/version.ts";
@@ -113,7 +113,7 @@ async function restore(restoring: Restore): Promise<void> {
   const backup = `revision ${saved.header.revision} of the backup`;
   const before = await statusOf(restoring);
   const isCopy = flags.drill === true || (flags.from ?? name) !== name;
-  const jobs = planRestoredJobs(saved.newest(), { revision: saved.header.revision, isCopy });
+  const jobs = planRestoredJobs(saved.newest(RECIPE_KEYS.key), { revision: saved.header.revision, isCopy });
   if (flags.dryRun === true && !jobs.isPaused) printJobs(name, jobs);
   if (before === "absent" && flags.dryRun === true) {
     return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
