@@ -1,0 +1,58 @@
+/** The state of an edit of a key, and its transitions. The edit itself is a draft, so that it survives navigation. */
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { keySegment, shown } from "../../key-value.ts";
+import { readOnly } from "../../state.ts";
+import { type Draft, drafts, setDraft } from "../editor/drafts.ts";
+import { type EditedText, isSameText } from "../editor/long-text.ts";
+import { type EditableValue, MISSING, type StoredValue, type ValueAtRevision } from "./stored-value.ts";
+
+export interface KeyEdit {
+  /** `conflict`: someone else has changed or deleted the key since editing began. */
+  readonly state: "unchanged" | "edited" | "conflict";
+  /** What the field shows. */
+  readonly value: EditableValue;
+  /** Revision of the key when editing began. */
+  readonly base: string;
+  /** Changes the text. A conflict remains. */
+  readonly type: (text: EditedText) => void;
+  /** Makes a value the replacement of the current one, which resolves a conflict. */
+  readonly replaceCurrent: (value: EditableValue) => void;
+  readonly discard: () => void;
+  /** @param revision the key's revision after `value` was saved */
+  readonly onSaved: (revision: string) => void;
+}
+
+export function editOf(name: Bytes, stored: StoredValue): KeyEdit {
+  const { current } = stored;
+  const path = `keys/key/${keySegment(name)}`;
+  const draft = readOnly.value === "yes" ? undefined : drafts.value.get(path);
+  const value: EditableValue = draft === undefined ? current : { ...draft, form: draft.form ?? "text" };
+  const base = draft?.base ?? current.revision;
+  const change = (next: EditableValue, nextBase: string): void =>
+    setDraft(path, isStoredAlready(next, current) ? undefined : { ...next, title: shown(name), base: nextBase });
+  return {
+    state: stateOf(draft, current),
+    value,
+    base,
+    type: (text) => change({ ...value, text }, base),
+    replaceCurrent: (next) => change(next, current.revision),
+    discard: () => setDraft(path, undefined),
+    onSaved: (revision) => {
+      stored.onSaved(value, revision);
+      const newest = drafts.value.get(path);
+      const isEditedSinceSave = newest !== undefined && newest.text !== value.text;
+      setDraft(path, isEditedSinceSave ? { ...newest, base: revision } : undefined);
+    },
+  };
+}
+
+function stateOf(draft: Draft | undefined, current: ValueAtRevision): KeyEdit["state"] {
+  if (draft === undefined) return "unchanged";
+  return draft.base === current.revision ? "edited" : "conflict";
+}
+
+function isStoredAlready(value: EditableValue, current: ValueAtRevision): boolean {
+  // Saving even an empty value creates the key.
+  if (current.revision === MISSING) return false;
+  return isSameText(value.text, current.text) && value.form === current.form && value.stored === current.stored;
+}
