@@ -3,7 +3,7 @@ import { Hono } from "hono";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, bytes, connectAll, json, readConfig, text } from "../../../client/all.ts";
-import { jsonOf } from "../../../console/parts/format.ts";
+import { jsonOf } from "../../../console/parts/recipes/yaml-conversion.ts";
 import { allOf, valuesIn } from "../../../console/parts/recipes/namespace-values.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { config } from "../../../quorate-client/hono/config.ts";
