@@ -1,7 +1,7 @@
 /** Entry point of the page. */
 import { render } from "preact";
 import { adoptSession, offerLinkedSession } from "./parts/auth/shared-session.ts";
-import { startOnJobs } from "./parts/namespaces/start-page.ts";
+import { chooseStartPage } from "./parts/namespaces/start-page.ts";
 import { Shell } from "./shell.tsx";
 import { token } from "./state.ts";
 
@@ -10,7 +10,7 @@ const PRELOAD_DELAY_MS = 2_000;
 
 offerLinkedSession();
 void adoptSession().then(() => {
-  token.subscribe(() => void startOnJobs());
+  token.subscribe(() => void chooseStartPage());
   render(<Shell />, document.getElementById("app")!);
 });
 

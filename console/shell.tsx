@@ -11,6 +11,8 @@ import { useTokenLater } from "./parts/auth/log-in.ts";
 import { CurrentNamespace } from "./parts/namespaces/current-namespace.tsx";
 import { isOffered } from "./parts/offered.ts";
 import { useConnectionState } from "./parts/cluster/diagnosis.ts";
+import { useReportPolling } from "./parts/cluster/full-report.ts";
+import { ProblemCount } from "./parts/cluster/problem-count.tsx";
 import { SignIn, SignOut } from "./parts/auth/sign-in.tsx";
 import { Toasts } from "./parts/toasts.tsx";
 import { Link, currentRoute } from "./router.tsx";
@@ -81,6 +83,7 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
   useEffect(() => setOpen(false), [currentLocation.value]);
   // Polled on every page, for the connection status and for the list of endpoints to fail over to.
   const { tone: state, text } = useConnectionState();
+  useReportPolling();
   const answeredMs = useRef(0);
   if (state !== "lost") answeredMs.current = Date.now();
   return (
@@ -91,6 +94,11 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
         <span class={`state ${state}`} role="status">
           {text}
           {state === "lost" && answeredMs.current > 0 && ` since ${timeOf(answeredMs.current)}`}
+        </span>
+        <span class="folded">
+          <Link to="overview">
+            <ProblemCount page="overview" hasRoom />
+          </Link>
         </span>
         <button class="menu" aria-expanded={isOpen} aria-label="Menu" onClick={() => setOpen(!isOpen)}>
           <Icon name="menu" />
@@ -110,6 +118,7 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
                 <Link key={path} to={path} current={path === current}>
                   <Icon name={path} />
                   {title}
+                  <ProblemCount page={path} />
                 </Link>
               ))}
           </div>

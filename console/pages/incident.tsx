@@ -17,6 +17,7 @@ import {
   jobLines,
   revokedAppLines,
   stalledText,
+  shortServiceLines,
   unknownServiceLines,
 } from "../../client/diagnosis/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
@@ -72,6 +73,7 @@ const ONLY_IN_FULL_REPORT: ReadonlySet<string> = new Set<keyof Report>([
   "space",
   "down",
   "downCount",
+  "shortServices",
   "unknownServices",
   "failing",
   "held",
@@ -167,6 +169,9 @@ function applicationProblems(report: Report): readonly string[] {
     revokedAppLines({ revokedApps: (report.revokedApps ?? []).filter((one) => (one.onlyJobs ?? false) === onlyJobs) });
   return [
     ...(down === undefined || down.count === 0 ? [] : [unusableText(down.count)]),
+    ...(report.shortServices === undefined
+      ? []
+      : [`${counted(report.shortServices.count, "service has", "services have")} too few instances`]),
     ...(report.space === undefined ? [] : [`${counted(report.space.length, "store is", "stores are")} short of space`]),
     ...unknownServiceLines(report).map(({ what }) => `callers ask for ${what}`),
     ...incompleteLines(report).map(({ what }) => `not all ${what} were examined`),
@@ -369,7 +374,13 @@ function UnusableServices({ title, list }: { readonly title: string; readonly li
 
 function Failures({ report }: { readonly report: Report }) {
   const { jobs, deadLetters } = report;
-  const lines = [...revokedAppLines(report), ...endingTokens(report), ...jobLines(report), ...unknownServiceLines(report)];
+  const lines = [
+    ...revokedAppLines(report),
+    ...endingTokens(report),
+    ...jobLines(report),
+    ...shortServiceLines(report),
+    ...unknownServiceLines(report),
+  ];
   const rows = [
     ...namespacesByOutage(report).map((one) => [`namespace ${one.namespace}`, failuresText(one)] as const),
     ...lines.map(({ what, found }) => [what, found] as const),

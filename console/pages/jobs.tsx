@@ -1,5 +1,5 @@
 /** The jobs of an app, one row each, and the page of a single job. */
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import type { Subscription, TargetAttempt } from "../../client/client.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
@@ -11,7 +11,7 @@ import { type Message, bodyText } from "../parts/recipes/messages.ts";
 import { QUEUE_POLL_MS, QueueDetails } from "../parts/recipes/queue-details.tsx";
 import { NextRun, PastRun, Recurrence, ScheduleTable } from "../parts/recipes/schedule-table.tsx";
 import { type Column, Table } from "../parts/table.tsx";
-import { Link, currentRoute, redirectTo } from "../router.tsx";
+import { Link } from "../router.tsx";
 
 const COLUMNS: readonly Column[] = [
   "Job",
@@ -29,7 +29,7 @@ const OUTCOMES = { delivered: "finished", retry: "retrying", deferred: "retrying
 /** A handler can fail after it has acknowledged its message. */
 const outcomeOf = ({ outcome, error }: TargetAttempt) => (outcome === "delivered" && error !== undefined ? "failed" : OUTCOMES[outcome]);
 
-/** Paths: `jobs`, `jobs/QUEUE`, and `jobs?or=keys`, which shows the keys if there are no jobs. */
+/** Paths: `jobs` and `jobs/QUEUE`. */
 export function Jobs({ rest }: { readonly rest: string }) {
   if (rest === "") return <AllJobs />;
   return (
@@ -47,9 +47,7 @@ const hasFailed = (job: JobSummary): boolean => job.state.dead > 0 || (job.retry
 function AllJobs() {
   const polled = usePoll(readJobs, QUEUE_POLL_MS);
   const { value, error } = polled;
-  const showsKeys = value?.length === 0 && currentRoute().query.get("or") === "keys";
-  useEffect(() => void (showsKeys && redirectTo("keys")), [showsKeys]);
-  if (value === undefined || showsKeys) return insteadOf(polled, "jobs");
+  if (value === undefined) return insteadOf(polled, "jobs");
   return (
     <>
       {error !== undefined && <Failure error={error} />}

@@ -1,27 +1,33 @@
-/** The state of all services, and the registered and expired instances of one. */
-import { useMemo } from "preact/hooks";
-import { causeText } from "../../client/diagnosis/incident.ts";
+/** The state of all services, and the page of one: its state, its present and past instances, and the statements about it. */
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { ServiceRecords } from "../../client/diagnosis/incident.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { markedBy } from "../../core/recipes/registry/maintenance.ts";
 import { nameAt } from "../key-value.ts";
+import { refreshReport } from "../parts/cluster/full-report.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { type StoredKey, useKeys } from "../parts/keys/use-keys.ts";
 import { Name, inText } from "../parts/name.tsx";
 import { ExpiredTable } from "../parts/recipes/expired-table.tsx";
 import { InstanceTable } from "../parts/recipes/instance-table.tsx";
 import { type Instance, instanceIn } from "../parts/recipes/instances.ts";
+import { LastInstances } from "../parts/recipes/last-instances.tsx";
 import { UnappliedMarks } from "../parts/recipes/maintenance.tsx";
 import { type ServiceHealth, healthOf } from "../parts/recipes/service-health.ts";
 import { useServiceRecords } from "../parts/recipes/service-history.ts";
+import { RequireByName, ServiceStatements } from "../parts/recipes/service-statements.tsx";
+import { ServiceSummary } from "../parts/recipes/service-summary.tsx";
 import { ServiceTable, StateTag } from "../parts/recipes/service-table.tsx";
-import { When } from "../parts/when.tsx";
 import { Link } from "../router.tsx";
 
 /** Paths: `services` and `services/NAME`. */
 export function Services({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
   const keys = useKeys([name === "" ? "/quorate/services/" : `/quorate/services/${segmentOf(name)}/`]);
-  const records = useServiceRecords();
+  const [statementsMade, setStatementsMade] = useState(0);
+  const records = useServiceRecords(statementsMade);
+  // The count in the navigation would otherwise contradict this page for some seconds.
+  useEffect(refreshReport, [records.value?.outages?.length]);
   const stored = keys.value?.keys[0];
   const instances = useMemo(() => (stored ?? []).flatMap(instanceIn), [stored]);
   const marks = useMemo(() => unappliedMarks(stored ?? [], instances), [stored, instances]);
@@ -33,47 +39,60 @@ export function Services({ rest }: { readonly rest: string }) {
   // Without the records, a service that has lost all instances would seem not to exist.
   if (records.value === undefined && records.error === undefined) return insteadOf(records, "services");
   const error = keys.error ?? records.error;
-  const expired = records.value?.services.find(({ service }) => service === name);
+  const view = { services, records: records.value, onStatement: () => setStatementsMade((count) => count + 1) };
   return (
     <>
       {error !== undefined && <Failure error={error} />}
-      {name !== "" && (
-        <p class="path">
-          <Link to="services">all services</Link>
-          <strong>
-            <Name text={name} /> {services[0] !== undefined && <StateTag state={services[0].state} />}
-          </strong>
-        </p>
-      )}
-      {name !== "" && services[0] !== undefined && <Cause of={services[0]} knowsCallers={records.value?.outages !== undefined} />}
-      {services.length === 0 && (
-        <Empty example={`quorate service register ${name || "web"} web-1 10.0.0.1 --port 8080`}>
-          No instances are registered{name === "" ? "" : ` for ${inText(name)}`}.
-        </Empty>
-      )}
-      {name === "" && services.length > 0 && <ServiceTable services={services} />}
-      {name !== "" && instances.length > 0 && <InstanceTable key={name} name={name} instances={instances} />}
-      {expired !== undefined && <ExpiredTable of={expired} />}
+      {name === "" ? <AllServices {...view} /> : <OneService key={name} name={name} {...view} />}
       <UnappliedMarks marks={marks} />
     </>
   );
 }
 
-/** Says why a service cannot take requests, since when, and whether that affects callers. */
-function Cause({ of: { state, cause, since }, knowsCallers }: { readonly of: ServiceHealth; readonly knowsCallers: boolean }) {
-  if (cause === undefined) return null;
-  const asked = state === "down";
+interface ViewProps {
+  readonly services: readonly ServiceHealth[];
+  readonly records: ServiceRecords | undefined;
+  readonly onStatement: () => void;
+}
+
+/** Releases before 0.10 can neither require nor retire a service. */
+const acceptsStatements = (records: ServiceRecords | undefined): boolean => records?.required !== undefined;
+
+function AllServices({ services, records, onStatement }: ViewProps) {
   return (
-    <p data-cause={cause}>
-      It is {causeText({ asked, cause })}.
-      {since !== undefined && (
-        <>
-          {" "}
-          It has had no usable instance since <When ms={since} />.
-        </>
-      )}
-      {knowsCallers && (asked ? " Callers keep asking for it." : " No caller is known to ask for it.")}
-    </p>
+    <>
+      {services.length === 0 ? <NoInstances name="" /> : <ServiceTable services={services} />}
+      {acceptsStatements(records) && <RequireByName onDone={onStatement} />}
+    </>
+  );
+}
+
+function OneService({ name, services: [health], records, onStatement }: ViewProps & { readonly name: string }) {
+  const instances = health?.instances ?? [];
+  const expired = records?.services.find(({ service }) => service === name);
+  return (
+    <>
+      <p class="path">
+        <Link to="services">all services</Link>
+        <strong>
+          <Name text={name} /> {health !== undefined && <StateTag state={health.state} />}
+        </strong>
+      </p>
+      {health === undefined ? <NoInstances name={name} /> : <ServiceSummary of={health} knowsCallers={records?.outages !== undefined} />}
+      {acceptsStatements(records) && <ServiceStatements name={name} health={health} onDone={onStatement} />}
+      {instances.length > 0 && <InstanceTable name={name} instances={instances} />}
+      {expired !== undefined && <ExpiredTable of={expired} />}
+      {instances.length === 0 && <LastInstances name={name} expired={expired?.instances.map(({ id }) => id) ?? []} />}
+    </>
+  );
+}
+
+/** @param name empty for all services */
+function NoInstances({ name }: { readonly name: string }) {
+  return (
+    <Empty example={`quorate service register ${name || "web"} web-1 10.0.0.1 --port 8080`}>
+      No instances are registered{name === "" ? "" : ` for ${inText(name)}`}.
+    </Empty>
   );
 }
 

@@ -54,6 +54,25 @@ test("only services that callers ask for are down, the latest first, and harmles
   expect(health.filter((one) => one.isDismissible).map(({ name }) => name)).toEqual(["drained", "old"]); // e has only just expired
 });
 
+test("a required service is listed without instances and is never dismissed, and a retired one is no problem", () => {
+  const required = ["a", "never", "old"].map((service) => ({ service, min: 2, usable: 0 }));
+  const health = healthOf([instance("a", "passing"), instance("d", "critical")], {
+    services: [record("old", { expiredAt: 1 })],
+    outages: [],
+    required,
+    retired: ["d", "gone"],
+    time,
+  });
+  expect(health.map(({ name, state }) => `${name} ${state}`)).toEqual([
+    "never unusable",
+    "old unusable",
+    "a degraded",
+    "d retired",
+    "gone retired",
+  ]);
+  expect(health.filter((one) => one.isDismissible)).toEqual([]);
+});
+
 test("with a release that knows nothing of callers, every failure is an outage", () => {
   const down = healthOf(registered, { services }).filter(({ state }) => state === "down");
   expect(down.map(({ name }) => name)).toEqual(["e", "old", "d"]);

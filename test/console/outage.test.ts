@@ -136,15 +136,35 @@ describe.skipIf(chromiumProgram === undefined)("an outage among expired previews
       .locator(".attention li.bad:first-child")
       .getByText(/^1 service down, \d+ services with only expired instances$/)
       .waitFor();
-    await page.getByRole("link", { name: "Namespaces", exact: true }).click();
+    await page.getByRole("link", { name: "Namespaces 1 down", exact: true }).click();
     await page.locator("tr[data-row=archive]").waitFor();
     expect(await page.locator("tbody tr:first-child .tag.bad").allTextContents()).toEqual(["1 service down"]);
+
+    await page.getByRole("link", { name: "shop", exact: true }).click();
+    await page
+      .locator(".attention li.bad")
+      .getByRole("link", { name: /^orders/ })
+      .click();
+    expect(await page.locator("[data-caller]").textContent()).toMatch(/^Last at [\d :-]+ by apptoken \S+, from 127\.0\.0\.1$/);
+  });
+
+  test("every page counts the outage in its navigation, and on a phone beside the menu", async () => {
+    const page = await openInTest("keys/tree/");
+    const counts = page.locator("header .tag:visible");
+    for (const name of ["Overview 1 failure", "Services 1 down"]) await page.getByRole("link", { name, exact: true }).waitFor();
+    expect(await counts.allTextContents()).toEqual(["1", "1"]);
+    await page.setViewportSize({ width: 390, height: 844 });
+    expect(await counts.allTextContents()).toEqual(["1 failure"]);
+    await counts.click();
+    await page.getByRole("heading", { name: "Overview" }).waitFor();
   });
 
   test("the services page and the command put the outage first, and dismiss all previews, but not the outage", async () => {
     const since = new Date(records.outages[0]!.since).toISOString();
     const { stderr } = await admin("service list");
-    expect(stderr.split("\n")[0]).toMatch(new RegExp(`^orders is down, because its instances have expired: a at .* since ${since}$`));
+    expect(stderr.split("\n")[0]).toMatch(
+      new RegExp(`^orders is down, because its instances have expired: a at .* since ${since}\\. Last asked by user app `),
+    );
 
     const page = await openInTest("services");
     const rows = page.locator("tr[data-service]");

@@ -21,10 +21,30 @@ export function splitDown({ down = { count: 0, first: [] }, downCount }: Partial
 export const namespacesByOutage = (report: Partial<Incident>): ReturnType<typeof failingNamespaces> =>
   failingNamespaces(report).toSorted((a, b) => (b.downServices ?? 0) - (a.downServices ?? 0));
 
+/** How many things have failed, without those that are only a warning. */
+interface Failures {
+  /** Services of this store. */
+  readonly down: number;
+  /** Services of other namespaces. */
+  readonly downElsewhere: number;
+  readonly refusedTokens: number;
+  /** In this store and in other namespaces. */
+  readonly jobs: number;
+}
+
+export function countFailures(report: Partial<Incident>): Failures {
+  const elsewhere = (field: "downServices" | "jobs"): number => failingNamespaces(report).reduce((sum, one) => sum + (one[field] ?? 0), 0);
+  return {
+    down: splitDown(report).asked.count,
+    downElsewhere: elsewhere("downServices"),
+    refusedTokens: [...revokedAppLines(report), ...expiringAppLines(report)].filter(({ state }) => state === "bad").length,
+    jobs: (report.jobs?.count ?? 0) + elsewhere("jobs"),
+  };
+}
+
 function outagesOf(report: Incident): readonly string[] {
   const { count, first } = splitDown(report).asked;
-  const elsewhere = failingNamespaces(report).reduce((sum, { downServices = 0 }) => sum + downServices, 0);
-  const refused = [...revokedAppLines(report), ...expiringAppLines(report)].filter(({ state }) => state === "bad").length;
+  const { downElsewhere: elsewhere, refusedTokens: refused } = countFailures(report);
   return [
     ...(count === 0 ? [] : [count === 1 ? `the service ${first[0]!.service} is down` : `${counted(count, "service")} are down`]),
     ...(elsewhere === 0 ? [] : [`${counted(elsewhere, "service in a namespace is", "services in namespaces are")} down`]),

@@ -5,13 +5,13 @@ import { adminSession, consoleOf } from "./namespaces.ts";
 
 interface StoreLinkProps {
   readonly name: string;
-  /** Encoded path within its console. Default: its jobs if it has any, otherwise its keys. */
+  /** Encoded path within its console. Default: its overview if it has a problem, otherwise its jobs or its keys. */
   readonly to?: string;
   readonly children: ComponentChildren;
 }
 
 /** The administrator stays signed in if the store accepts the session. */
-export function StoreLink({ name, to = "jobs?or=keys", children }: StoreLinkProps) {
+export function StoreLink({ name, to = "?or=keys", children }: StoreLinkProps) {
   return (
     <a href={consoleOf(name, to)} onClick={() => offerSession(adminSession())}>
       {children}

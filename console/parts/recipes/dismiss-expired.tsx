@@ -59,8 +59,8 @@ function Question({ names, isStillExpired, onClose }: QuestionProps) {
   return (
     <Dialog title={`Remove ${counted(names.length, "expired service")}?`} onClose={onClose}>
       <p>
-        This removes the expired instances of {namesText(names)}, and ends their warnings. Services stay if callers ask for them, or if they
-        have an instance or have lost one within five minutes.
+        This removes the expired instances of {namesText(names)}, and ends their warnings. Services stay if they are required or asked for,
+        or if they have an instance or have lost one within five minutes.
       </p>
       {state.error !== undefined && <Failure error={state.error} />}
       <div class="bar">

@@ -42,7 +42,7 @@ export function ExpiredTable({ of: { service, instances, omitted } }: { readonly
           call={() => forgetExpired(service)}
           done={`Removed the expired instances of ${inText(service)}.`}
         >
-          They are no longer listed, and callers stop using them. Do this if the service is retired. Registered instances stay.
+          They are no longer listed, and callers stop using them. Registered instances stay.
         </Confirm>
       </div>
     </>

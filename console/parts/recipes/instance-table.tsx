@@ -57,7 +57,7 @@ export function InstanceTable({ name, instances }: { readonly name: string; read
           {(shown) => (
             <Table label="Instances" columns={COLUMNS}>
               {shown.map((one) => (
-                <Row key={one.stored.key} instance={one} share={shares.get(one) ?? 0} failed={failures?.get(one.id)} />
+                <Row key={one.stored.key} instance={one} share={shares.get(one) ?? 0} failed={failures.get(one.id)} />
               ))}
             </Table>
           )}

@@ -1,17 +1,18 @@
-/** The state of each service, from its registered and expired instances and from whether callers ask for it. */
+/** The state of each service, from its registered and expired instances, its callers, and whether it is required or retired. */
+import type { ItemOf } from "../../../core/api/v1/reply-types.ts";
 import { type DownService, type ServiceRecords, isOutage } from "../../../client/diagnosis/incident.ts";
 import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../core/recipes/registry/expired-service.ts";
 import { isUsable, statusesToPick } from "../../../core/recipes/registry/services.ts";
 import type { Instance } from "./instances.ts";
 
-/** In the order of the list. Only `down` means that callers are affected, and `ended` is no problem at all. */
-export const SERVICE_STATES = ["down", "unusable", "degraded", "out of traffic", "expired", "healthy", "ended"] as const;
+/** In the order of the list. Only `down` is an outage, and the last three are no problem at all. */
+export const SERVICE_STATES = ["down", "unusable", "degraded", "out of traffic", "expired", "healthy", "ended", "retired"] as const;
 export type ServiceState = (typeof SERVICE_STATES)[number];
 
-const WARNINGS = { critical: "unusable", draining: "out of traffic", expired: "expired" } as const;
+const WARNINGS = { critical: "unusable", draining: "out of traffic", expired: "expired", removed: "unusable" } as const;
 
 type Registered = Pick<Instance, "service" | "status" | "weight">;
-type Outage = Pick<DownService, "service" | "since" | "cause">;
+type Unusable = ItemOf<ServiceRecords["unusable"]>;
 
 export interface ServiceHealth<One extends Registered = Instance> {
   readonly name: string;
@@ -20,8 +21,12 @@ export interface ServiceHealth<One extends Registered = Instance> {
   readonly cause?: DownService["cause"];
   /** Since when it has had no usable instance, if that is known. */
   readonly since?: number | undefined;
+  /** Who has last asked for it, while it has no usable instance. */
+  readonly callers?: Unusable["callers"];
+  /** The number of usable instances that it is required to have, if it is required. */
+  readonly min: number | undefined;
   readonly instances: readonly One[];
-  /** Whether only expired instances are left, and no caller asks for the service or may still be using them. */
+  /** Whether only expired instances are left, nobody requires or asks for the service, and no caller may still be using them. */
   readonly isDismissible: boolean;
   readonly counts: Readonly<Record<Instance["status"] | "expired", number>>;
 }
@@ -32,7 +37,7 @@ export interface ServiceHealth<One extends Registered = Instance> {
  */
 export function healthOf<One extends Registered>(
   instances: readonly One[],
-  { services, outages, time }: ServiceRecords = { services: [], outages: [] },
+  records: ServiceRecords = { services: [], outages: [] },
 ): ServiceHealth<One>[] {
   const registered = new Map<string, One[]>();
   for (const one of instances) {
@@ -40,18 +45,33 @@ export function healthOf<One extends Registered>(
     if (!registered.has(service)) registered.set(service, []);
     registered.get(service)!.push(one);
   }
-  const records = new Map(services.map((record) => [record.service, record]));
-  const asked = new Map(outages?.map((outage) => [outage.service, outage]));
-  const all = [...new Set([...registered.keys(), ...records.keys(), ...asked.keys()])].map((name): ServiceHealth<One> => {
-    const [own, record] = [registered.get(name) ?? [], records.get(name)];
-    const facts = { record, outage: asked.get(name), knowsCallers: outages !== undefined, time };
-    const verdict = judge(own, facts);
-    const isNeeded = verdict.state === "down" || own.length > 0 || mayStillBeCalled(record?.instances ?? [], time ?? 0);
-    return { name, instances: own, counts: countsOf(own, record), isDismissible: !isNeeded, ...verdict };
+  const [expired, outages, warnings] = [byName(records.services), byName(records.outages), byName(records.unusable)];
+  const [required, retired] = [byName(records.required), new Set(records.retired)];
+  // Without the time of the store, every expiry counts as recent.
+  const { time = 0 } = records;
+  const names = new Set([registered, expired, outages, required, retired].flatMap((one) => [...one.keys()]));
+  const all = [...names].map((name): ServiceHealth<One> => {
+    const [own, record, min] = [registered.get(name) ?? [], expired.get(name), required.get(name)?.min];
+    const verdict = judge(own, {
+      record,
+      outage: outages.get(name),
+      warning: warnings.get(name),
+      min,
+      isRetired: retired.has(name),
+      knowsCallers: records.outages !== undefined,
+      time,
+    });
+    const isNeeded = verdict.state === "down" || min !== undefined || own.length > 0;
+    const isDismissible = record !== undefined && !isNeeded && !mayStillBeCalled(record.instances, time);
+    return { name, min, instances: own, counts: countsOf(own, record), isDismissible, ...verdict };
   });
   const rank = ({ state }: ServiceHealth<One>): number => SERVICE_STATES.indexOf(state);
   const downSince = ({ state, since = 0 }: ServiceHealth<One>): number => (state === "down" ? since : 0);
   return all.toSorted((a, b) => rank(a) - rank(b) || downSince(b) - downSince(a) || (a.name < b.name ? -1 : 1));
+}
+
+function byName<Item extends { readonly service: string }>(items: readonly Item[] = []): ReadonlyMap<string, Item> {
+  return new Map(items.map((item) => [item.service, item]));
 }
 
 function countsOf(instances: readonly Registered[], record: ExpiredService | undefined): ServiceHealth["counts"] {
@@ -61,27 +81,41 @@ function countsOf(instances: readonly Registered[], record: ExpiredService | und
 }
 
 /** What the store knows of a service besides its instances. */
-interface Facts {
+interface Evidence {
   readonly record: ExpiredService | undefined;
-  readonly outage: Outage | undefined;
+  /** Set if it is down. */
+  readonly outage: Unusable | undefined;
+  /** Set if it has no usable instance, but is not down. Releases before 0.10 do not say so. */
+  readonly warning: Unusable | undefined;
+  readonly min: number | undefined;
+  readonly isRetired: boolean;
   readonly knowsCallers: boolean;
-  /** Without it, every expiry counts as recent. */
-  readonly time: number | undefined;
+  readonly time: number;
 }
 
-function judge(instances: readonly Registered[], facts: Facts): Pick<ServiceHealth, "state" | "cause" | "since"> {
-  const { record, outage, knowsCallers, time = 0 } = facts;
+type Verdict = Pick<ServiceHealth, "state" | "cause" | "since" | "callers">;
+
+function judge(instances: readonly Registered[], evidence: Evidence): Verdict {
+  const { outage, min = 1, isRetired } = evidence;
   // The instances are watched and the outages are polled, so a recovery shows here first.
-  if (instances.some(isUsable)) {
-    const isDegraded = instances.some(({ status }) => status === "critical" || status === "warning");
-    return { state: isDegraded ? "degraded" : "healthy" };
+  const usable = instances.filter(isUsable).length;
+  if (usable > 0) {
+    const hasFailing = instances.some(({ status }) => status === "critical" || status === "warning");
+    return { state: hasFailing || usable < min ? "degraded" : "healthy" };
   }
-  if (outage !== undefined) return { state: "down", cause: outage.cause, since: outage.since };
+  if (isRetired) return { state: "retired" };
+  if (outage !== undefined) return { state: "down", cause: outage.cause, since: outage.since, callers: outage.callers };
+  return judgeUnusable(instances, evidence);
+}
+
+/** Judges a service without a usable instance that the store does not report as down. */
+function judgeUnusable(instances: readonly Registered[], { record, warning, min, knowsCallers, time }: Evidence): Verdict {
   const lost = record?.down === true ? record.instances : [];
-  const since = instances.length === 0 ? lost[0]?.expiredAt : undefined;
-  const cause = downCauseOf(instances, recentLosses(lost, time));
+  const since = warning?.since ?? (instances.length === 0 ? lost[0]?.expiredAt : undefined);
+  const cause = downCauseOf(instances, recentLosses(lost, time)) ?? (min === undefined ? undefined : "removed");
   if (cause === undefined) return { state: "ended", since };
-  return { state: !knowsCallers && isOutage({ cause }) ? "down" : WARNINGS[cause], cause, since };
+  const state = !knowsCallers && isOutage({ cause }) ? "down" : WARNINGS[cause];
+  return { state, cause, since, callers: warning?.callers };
 }
 
 /** The fraction of the requests that each instance gets by its weight. Those that get none are left out. */

@@ -9,7 +9,7 @@ import { type Polled, usePoll } from "../poll.ts";
 /** A record can change without a change of an instance, and only root could watch it. */
 const RECORDS_EVERY_MS = 2_000;
 /** The timeline scans the history, so it is read less often. A current failure is in the instance itself. */
-const FAILURES_EVERY_MS = 15_000;
+const EVENTS_EVERY_MS = 15_000;
 const EVENTS_MAX = 1_000;
 
 /** The last failure of an instance. */
@@ -18,9 +18,12 @@ export interface PastFailure {
   readonly time: number;
 }
 
-/** The expired instances and the outages of the services that the user may read. */
-export function useServiceRecords(): Polled<ServiceRecords> {
-  return usePoll(async (signal) => {
+/**
+ * The expired instances, outages and requirements of the services that the user may read.
+ * @param changes when it changes, they are read again at once
+ */
+export function useServiceRecords(changes: number): Polled<ServiceRecords> {
+  const read = async (signal: AbortSignal): Promise<ServiceRecords> => {
     try {
       return await send<ServiceRecords>({ method: "GET", path: "/v1/expired-services" }, signal);
     } catch (error) {
@@ -28,7 +31,8 @@ export function useServiceRecords(): Polled<ServiceRecords> {
       if (isQuorateError(error) && error.reason === "nothingThere") return { services: [] };
       throw error;
     }
-  }, RECORDS_EVERY_MS);
+  };
+  return usePoll(read, RECORDS_EVERY_MS, "", changes);
 }
 
 /** The request that removes the expired instances of a service. */
@@ -36,15 +40,16 @@ export function forgetExpired(name: string): ApiCall {
   return { method: "DELETE", path: `/v1/expired-services/${segmentOf(name)}`, repeatable: true };
 }
 
-/** The last failure of each instance of a service, by its ID, as far as the first page of the timeline reaches. */
-export function useFailures(name: string): ReadonlyMap<string, PastFailure> | undefined {
+/** The first page of a service's timeline, newest first. */
+export function useServiceEvents(name: string): ReplyOf<"GET /v1/timeline">["entries"] | undefined {
   const path = `/v1/timeline?kind=service&limit=${EVENTS_MAX}&name=${encodeURIComponent(name)}`;
-  const read = async (signal: AbortSignal): Promise<ReadonlyMap<string, PastFailure>> => {
-    const { entries } = await send<ReplyOf<"GET /v1/timeline">>({ method: "GET", path }, signal);
-    const failures = new Map<string, PastFailure>();
-    for (const { instance, failure, time } of entries.toReversed())
-      if (instance !== undefined && failure !== undefined) failures.set(instance, { failure, time });
-    return failures;
-  };
-  return usePoll(read, FAILURES_EVERY_MS, name).value;
+  return usePoll((signal) => send<ReplyOf<"GET /v1/timeline">>({ method: "GET", path }, signal), EVENTS_EVERY_MS, name).value?.entries;
+}
+
+/** The last failure of each instance of a service, by its ID, as far as the first page of the timeline reaches. */
+export function useFailures(name: string): ReadonlyMap<string, PastFailure> {
+  const failures = new Map<string, PastFailure>();
+  for (const { instance, failure, time } of useServiceEvents(name)?.toReversed() ?? [])
+    if (instance !== undefined && failure !== undefined) failures.set(instance, { failure, time });
+  return failures;
 }

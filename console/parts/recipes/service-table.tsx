@@ -21,6 +21,7 @@ const TONES: Readonly<Record<ServiceState, string>> = {
   expired: "warn",
   healthy: "good",
   ended: "",
+  retired: "",
 };
 const COLUMNS: readonly Column[] = [
   "State",
@@ -70,7 +71,7 @@ export function ServiceTable({ services }: { readonly services: readonly Service
   );
 }
 
-function Row({ of: { name, state, since, counts, instances } }: { readonly of: ServiceHealth }) {
+function Row({ of: { name, state, since, min, counts, instances } }: { readonly of: ServiceHealth }) {
   const versions = [...new Set(instances.map(({ version }) => version))].filter((version) => version !== "").toSorted();
   const more = versions.length > VERSIONS_MAX ? ` and ${versions.length - VERSIONS_MAX} more` : "";
   const tone = state === "down" ? "bad" : "warn";
@@ -82,7 +83,8 @@ function Row({ of: { name, state, since, counts, instances } }: { readonly of: S
       <th scope="row">
         <Link to={`services/${nameSegment(name)}`}>
           <Name text={name} />
-        </Link>
+        </Link>{" "}
+        {min !== undefined && <span class="tag">{min === 1 ? "required" : `${min} required`}</span>}
       </th>
       <td>{since !== undefined && <When ms={since} />}</td>
       <Count count={counts.passing} />

@@ -1,0 +1,44 @@
+/** The instances that a service had last, as far as the history reaches. */
+import { Name } from "../name.tsx";
+import { Table } from "../table.tsx";
+import { When } from "../when.tsx";
+import { useServiceEvents } from "./service-history.ts";
+
+const SHOWN_MAX = 10;
+
+interface LastInstancesProps {
+  /** A service without a registered instance. */
+  readonly name: string;
+  /** The IDs of those that have expired. They have a table of their own. */
+  readonly expired: readonly string[];
+}
+
+export function LastInstances({ name, expired }: LastInstancesProps) {
+  const seen = new Set(expired);
+  const lastEvents = (useServiceEvents(name) ?? []).filter(({ instance }) => {
+    if (instance === undefined || seen.has(instance)) return false;
+    seen.add(instance);
+    return true;
+  });
+  if (lastEvents.length === 0) return null;
+  return (
+    <>
+      <h2>Last instances</h2>
+      <Table label="Last instances" columns={["Gone", "Instance", "How"]}>
+        {lastEvents.slice(0, SHOWN_MAX).map(({ instance = "", time, failure }) => (
+          <tr key={instance} data-gone={instance}>
+            <td>
+              <When ms={time} />
+            </td>
+            <th scope="row" class="mono">
+              <Name text={instance} />
+            </th>
+            <td>
+              <Name text={failure ?? "deregistered"} />
+            </td>
+          </tr>
+        ))}
+      </Table>
+    </>
+  );
+}
