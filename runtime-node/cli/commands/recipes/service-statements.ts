@@ -15,6 +15,7 @@ has never started. The store keeps this until you pass --off, or retire the serv
 replaces --min. This needs the grant services:NAME:register.`;
 
 const UPGRADE = "this server cannot require or retire services. Upgrade all members to Quorate 0.10 first";
+const STILL_USABLE = "it has a usable instance. Stop its instances first, or remove one by adding its ID";
 
 interface RequireFlags {
   readonly min?: string;
@@ -41,7 +42,6 @@ function minOf(text = "1"): number {
 }
 
 async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: string, min: number): Promise<void> {
-  if (!(await cluster.servesV1())) throw new CommandError(UPGRADE);
   await unlessTooOld(requireService(cluster.client(), name, { min }));
   const shownName = lineOf(name);
   print.write(utf8Encode(`${shownName} is required${min === 1 ? "" : `, with at least ${min} instances`}\n`));
@@ -54,9 +54,8 @@ async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: s
 
 async function stopRequiring({ cluster, print, hintAtNamespaces }: Run, name: string): Promise<void> {
   const records = await readRecords(cluster);
-  if (records === undefined) throw new CommandError(UPGRADE);
   await unlessTooOld(stopRequiringService(cluster.client(), name));
-  const wasRequired = records.required?.some(({ service }) => service === name) !== false;
+  const wasRequired = records?.required?.some(({ service }) => service === name) !== false;
   print.write(utf8Encode(`${lineOf(name)} ${wasRequired ? "is no longer" : "was not"} required\n`));
   if (!wasRequired) hintAtNamespaces();
 }
@@ -66,32 +65,30 @@ export async function retire(run: Run, name: string): Promise<void> {
   const { cluster, print } = run;
   const shownName = lineOf(name);
   const records = await readRecords(cluster);
-  if (records?.retired === undefined) {
-    await removeExpired(run, name, undefined);
-    return printError(`${shownName} is not retired, because ${UPGRADE}`);
-  }
-  const hasExpired = records.services.some(({ service }) => service === name);
+  const hasExpired = records?.services.some(({ service }) => service === name) === true;
   try {
-    await unlessTooOld(retireService(cluster.client(), name));
+    await retireService(cluster.client(), name);
   } catch (error) {
-    if (isReason(error, "nothingThere")) throw new NotFoundError(`no service ${shownName} is known`);
-    if (!isReason(error, "conflict")) throw error;
-    const refusal = `${shownName} is not retired, because it has a usable instance. Stop its instances first, or remove one by adding its ID`;
+    const isTooOld = isUnknownPath(error);
+    if (!isTooOld && isReason(error, "nothingThere")) throw new NotFoundError(`no service ${shownName} is known`);
+    if (!isTooOld && !isReason(error, "conflict")) throw error;
+    const refusal = `${shownName} is not retired, because ${isTooOld ? UPGRADE : STILL_USABLE}`;
     if (!hasExpired) throw new CommandError(refusal);
     await removeExpired(run, name, undefined);
     return printError(refusal);
   }
-  const wasRequired = records.required?.some(({ service }) => service === name) === true;
+  const wasRequired = records?.required?.some(({ service }) => service === name) === true;
   if (hasExpired) print.write(utf8Encode(removedText(name)));
   print.write(utf8Encode(`${shownName} is retired until an instance registers${wasRequired ? ", and is no longer required" : ""}\n`));
 }
+
+/** An unknown service has the same reason. */
+const isUnknownPath = (error: unknown): boolean => isReason(error, "nothingThere") && error.message.includes("/v1/openapi.json");
 
 async function unlessTooOld(request: Promise<void>): Promise<void> {
   try {
     await request;
   } catch (error) {
-    // An unknown service has the same reason.
-    const isUnknownPath = isReason(error, "nothingThere") && error.message.includes("/v1/openapi.json");
-    throw isUnknownPath ? new CommandError(UPGRADE) : error;
+    throw isUnknownPath(error) ? new CommandError(UPGRADE) : error;
   }
 }
