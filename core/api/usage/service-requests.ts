@@ -85,11 +85,9 @@ export class ServiceRequests {
   }
 }
 
-/** By `prefixVersions`, which all views of a store share. */
-const byStore = new WeakMap<StoreView["prefixVersions"], ServiceRequests>();
+const newServiceRequests = (): ServiceRequests => new ServiceRequests();
 
 /** The record of a store. */
-export function serviceRequestsOf({ prefixVersions }: Pick<StoreView, "prefixVersions">): ServiceRequests {
-  if (!byStore.has(prefixVersions)) byStore.set(prefixVersions, new ServiceRequests());
-  return byStore.get(prefixVersions)!;
+export function serviceRequestsOf({ locals }: Pick<StoreView, "locals">): ServiceRequests {
+  return locals.get(newServiceRequests);
 }

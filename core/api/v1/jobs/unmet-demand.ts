@@ -2,7 +2,6 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { UnmetDemand } from "../../../replica/member-facts.ts";
 import { oneKey } from "../../../recipes/requests.ts";
-import type { StoreView } from "../../../store/store-view.ts";
 import { hasKeys } from "../../read-keys.ts";
 import { type Activity, isSustained } from "../../usage/activity.ts";
 import { serviceOfRange, serviceRequestsOf } from "../../usage/service-requests.ts";
@@ -88,12 +87,9 @@ export class DemandReview {
   }
 }
 
-/** By `prefixVersions`, because a snapshot that replaces the state also replaces the history. */
-const reviews = new WeakMap<StoreView["prefixVersions"], DemandReview>();
+const newReviewSlot = (): { review?: DemandReview } => ({});
 
 /** The reviews of a store, which its requests and its jobs share. */
 export function demandReviewOf(services: V1Services): DemandReview {
-  const { prefixVersions } = services.member.store;
-  if (!reviews.has(prefixVersions)) reviews.set(prefixVersions, new DemandReview(services));
-  return reviews.get(prefixVersions)!;
+  return (services.member.store.locals.get(newReviewSlot).review ??= new DemandReview(services));
 }
