@@ -8,8 +8,9 @@ import { StoreAt } from "../helpers/namespace-lab.ts";
 import { WORKER_VARS, startClosedWorker } from "../helpers/start-deployed.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
+import { untilTrue } from "../helpers/until-ready.ts";
 import { OUTAGES, lineOf, untilReported } from "../operations/gateway-outages.ts";
-import { App, Route, type Site } from "../operations/gateway-system.ts";
+import { App, Route, type Site, keepCalling, untilListed } from "../operations/gateway-system.ts";
 
 const outageOf = (name: string) => OUTAGES.find(({ service }) => service === name)!;
 const IN_ONE_APP = ["crashed", "restarted", "picked", "outdated"].map(outageOf);
@@ -43,6 +44,37 @@ describe.skipIf(workerd === undefined).concurrent("on Workers (skipped where wor
     const { code, complaints } = await app.doctor();
     const lines = cases.map(([outage, route]) => expect.stringMatching(lineOf(outage, route)));
     expect([code, new Set(complaints)]).toEqual([1, new Set([expect.stringMatching(/^bad +cluster: .* are down/), warning, ...lines])]);
+  });
+
+  test("a required service is down although the object has slept, and a retired one that has returned is judged again", async () => {
+    const app = await App.create(site, "proxied");
+    const [web, legacy] = [await Route.deploy(app, "web"), await Route.deploy(app, "legacy")];
+    const { services } = app.client();
+    for (const name of ["web", "planned"]) await services.require(name);
+    for (const route of [web, legacy]) await route.deregister("first");
+    await services.retire("legacy");
+    await sleep(SUSTAINED_MS + 1_000);
+    const lines = ["web", "planned"].map((name) => expect.stringMatching(`^bad +service ${name}: down, .* It is required, .* since 2`));
+    expect(await app.doctor()).toEqual({ code: 1, complaints: [expect.stringMatching(/^bad +cluster/), ...lines] });
+
+    await legacy.register("second");
+    const retirements = (): Promise<unknown> =>
+      new StoreAt(app.url, WORKER_VARS.ADMIN_TOKEN).json("GET", "/v1/kv//quorate/retired-services/?prefix");
+    await untilTrue(async () => !JSON.stringify(await retirements()).includes("legacy"), { what: () => "the retirement has ended" });
+  });
+
+  test("neither the discovery of Prometheus nor a caller of a retired service starts an outage", async () => {
+    const app = await App.create(site, "idle");
+    for (const name of ["reports", "legacy", "orders"]) await (await Route.deploy(app, name)).deregister("first");
+    await app.client().services.retire("legacy");
+    // The caller of `orders` starts last, so its outage shows that the others have asked for long enough.
+    for (const path of ["reports?format=prometheus", "legacy", "orders"]) {
+      await app.send("GET", `/v1/services/${path}`);
+      void keepCalling(() => app.send("GET", `/v1/services/${path}`), programs.signal);
+    }
+    await untilListed(async () => (await app.incident()).down!.first.map(({ service }) => service), "orders");
+    const line = expect.stringMatching(/^bad +service orders: down, .* Last asked by user app with token/);
+    expect(await app.doctor()).toEqual({ code: 1, complaints: [expect.stringMatching(/^bad +cluster/), line] });
   });
 
   test("a replaced token is a warning while it is still sent, and an outage once it keeps being refused", async () => {
