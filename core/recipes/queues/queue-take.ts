@@ -3,8 +3,8 @@
  * messages are due or other clients interfere, one transaction serves any number of requests, with their acknowledgements and records.
  */
 import { errBadField, isReason } from "../../errors.ts";
-import type { KeyValue, Operation, RequestRecord } from "../../store/command.ts";
-import type { CallOptions, RecipeContext } from "../client-port.ts";
+import type { KeyValue, Operation, TxnResult } from "../../store/command.ts";
+import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
 import { type Handover, claimTxn, claimedOf, claimsMax, flightKeyOf, messageOf } from "./queue-claim.ts";
 import { MOVED_BYTES_MAX, promote } from "./queue-due.ts";
 import { VISIBILITY_MS_MAX, acknowledgeAll, isOver, receiptIn } from "./queue-flight.ts";
@@ -30,6 +30,8 @@ const SCANS_MAX = 8;
 const LOST_MAX = 32;
 /** Maximum number of times that a take moves due messages. It repeats that while none of them can be claimed. */
 const PROMOTIONS_MAX = 64;
+/** Changes of a group's members do not show in the queue, so a queue that waits for them is checked again after this time. */
+const MEMBERS_CHECK_MS = 1_000;
 
 export interface TakeMessagesOptions extends CallOptions {
   /** Maximum number of messages, up to 100. Default 1. */
@@ -96,6 +98,12 @@ interface TakeOptions extends CallOptions {
   readonly pauseOthers?: PauseOthers | undefined;
 }
 
+/** The messages that one claim gives to one request. */
+interface Share {
+  readonly taker: Taker;
+  readonly handovers: readonly Handover[];
+}
+
 class Take {
   readonly #context: RecipeContext;
   readonly #name: string;
@@ -107,6 +115,9 @@ class Take {
   /** Whether a claim of a follower has failed. The member has applied that entry, so its local data is recent enough from then on. */
   #hasLost = false;
   #resumeOthers: (() => void) | undefined;
+  /** How often this take has made due messages visible, and whether the last time left some. */
+  #promotions = 0;
+  #isMoreDue = false;
 
   constructor(context: RecipeContext, name: string, requests: readonly TakeRequest[], options: TakeOptions) {
     this.#context = context;
@@ -143,39 +154,64 @@ class Take {
     for (const taker of this.#takers) taker.resolve(this.#position);
   }
 
+  /** Scans the queue and acts on what it finds, until the requests are served or nothing more can be claimed. */
   async #serve(): Promise<void> {
-    const [context, name, { signal, readsLocally, pauseOthers }] = [this.#context, this.#name, this.#options];
-    const { host } = context;
-    let [promotions, isMoreDue, isWide] = [0, false, false];
+    const context = this.#context;
+    const { signal, readsLocally, pauseOthers } = this.#options;
+    let isWide = false;
     for (let scans = 1; this.#wanted > 0; scans++) {
       const serializable = readsLocally === true || this.#hasLost;
-      const seen = await scan(context, name, { count: this.#wanted, leaving: this.#receipts, isWide, signal, serializable });
+      const seen = await scan(context, this.#name, { count: this.#wanted, leaving: this.#receipts, isWide, signal, serializable });
       if (this.#needsPause && seen.ready.length > 0) {
         this.#resumeOthers = await pauseOthers!();
         continue;
       }
+      if (this.#shouldPromote(seen)) {
+        await this.#promote();
+        continue;
+      }
+
       const { condition, revision } = seen;
-      const mayPromote = promotions === 0 || (isMoreDue && seen.ready.length === 0 && promotions < PROMOTIONS_MAX);
-      if (mayPromote && (seen.nextAtMs ?? Infinity) < host.clockMs() + 1) {
-        await this.#acknowledgeApart();
-        if (this.#wanted > 0) isMoreDue = (await promote(context, name, { signal })).isMore;
-        promotions++;
-        continue;
-      }
-      const isOpen = condition === null || (await isOpenNow(context, name, condition, { signal }));
-      // Changes of a group's members do not show in the queue, so a closed one is checked again after a second.
-      const isElsewhere = !isOpen && this.#options.watchesGroup !== true && gateIn(condition.value).kind === "members";
-      this.#position = { revision, nextAtMs: isElsewhere ? Math.min(seen.nextAtMs ?? Infinity, host.clockMs() + 1_000) : seen.nextAtMs };
+      const isOpen = condition === null || (await isOpenNow(context, this.#name, condition, { signal }));
+      this.#position = { revision, nextAtMs: isOpen ? seen.nextAtMs : this.#nextAtMsWhileClosed(seen, condition) };
       if (this.#receipts.length > 0) {
-        if (await this.#claimAndAcknowledge(seen, isOpen ? seen.ready.slice(0, this.#wanted) : [])) return;
+        const ready = isOpen ? seen.ready.slice(0, this.#wanted) : [];
+        if (await this.#claimAndAcknowledge(seen, ready)) return;
         await this.#acknowledgeApart();
         continue;
       }
-      if (!isOpen || (!(await this.#claimInOrder(seen)) && !seen.isPartial) || this.#wanted === 0) return;
-      isWide = true;
+      if (!isOpen) return;
+
+      const isScanOutdated = await this.#claimInOrder(seen);
+      const mayFindMore = isScanOutdated || seen.isPartial;
+      if (this.#wanted === 0 || !mayFindMore) return;
       // If many others keep adding messages in front, it is better to return than to continue forever.
-      if (scans - promotions >= SCANS_MAX) return void (this.#position = { revision, nextAtMs: host.clockMs() });
+      if (scans - this.#promotions >= SCANS_MAX) {
+        this.#position = { revision, nextAtMs: context.host.clockMs() };
+        return;
+      }
+      isWide = true;
     }
+  }
+
+  /** Due messages are made visible once, and again only as long as that leaves nothing to claim. */
+  #shouldPromote({ ready, nextAtMs }: Seen): boolean {
+    const mayRepeat = this.#isMoreDue && ready.length === 0 && this.#promotions < PROMOTIONS_MAX;
+    if (this.#promotions > 0 && !mayRepeat) return false;
+    return nextAtMs !== null && nextAtMs < this.#context.host.clockMs() + 1;
+  }
+
+  /** Makes due messages visible. The acknowledgements go first, because their messages may be among them. */
+  async #promote(): Promise<void> {
+    await this.#acknowledgeApart();
+    if (this.#wanted > 0) this.#isMoreDue = (await promote(this.#context, this.#name, { signal: this.#options.signal })).isMore;
+    this.#promotions++;
+  }
+
+  /** When to take again from a queue whose condition does not hold. */
+  #nextAtMsWhileClosed({ nextAtMs }: Seen, condition: KeyValue): number | null {
+    const mustPoll = this.#options.watchesGroup !== true && gateIn(condition.value).kind === "members";
+    return mustPoll ? Math.min(nextAtMs ?? Infinity, this.#context.host.clockMs() + MEMBERS_CHECK_MS) : nextAtMs;
   }
 
   /** @returns false if nothing was changed, because that is not possible with one transaction */
@@ -235,44 +271,61 @@ class Take {
 
   /** Sends one claim. @param ready at most as many as are wanted */
   async #claim(seen: Seen, ready: readonly Ready[]): Promise<ClaimOutcome> {
-    const [context, receipts, { pop, signal }] = [this.#context, this.#receipts, this.#options];
-    if (!(await readBodies(context, ready, seen.revision, { signal }))) return "gone";
-    if (!pop && ready.length > 1 && ready.reduce((sum, { body }) => sum + body!.length, 0) > MOVED_BYTES_MAX) return "tooLarge";
+    const context = this.#context;
+    const receipts = this.#receipts;
+    const { pop, signal, pauseOthers } = this.#options;
+    const areAllThere = await readBodies(context, ready, seen.revision, { signal });
+    if (!areAllThere) return "gone";
+    if (!pop && areTooLargeToMove(ready)) return "tooLarge";
     const conditionRevision = seen.condition === null ? 0 : await openRevision(context, seen.condition);
-    if (receipts.some(({ key }) => isOver(key, context.host.clockMs()))) return "gone";
+    const hasExpiredReceipt = receipts.some(({ key }) => isOver(key, context.host.clockMs()));
+    if (hasExpiredReceipt) return "gone";
+
     const shares = this.#sharesOf(ready);
     const recorded = shares.filter(({ taker }) => taker.needsRecord);
-    const records = recorded.map(({ taker, handovers }) => taker.record(handovers, this.#position));
-    if (records.includes(undefined)) return "tooLarge";
-    const beside: Operation[] = records.length === 0 ? [] : [extrasOp({ records: records as RequestRecord[] })];
-    if (receipts.length > 0) beside.push(...(this.#options.beside ?? []));
-    const request = claimTxn(this.#name, {
-      handovers: shares.flatMap(({ handovers }) => handovers),
-      receipts,
-      seen,
-      conditionRevision,
-      beside,
-    });
+    const beside = this.#operationsBeside(recorded);
+    if (beside === undefined) return "tooLarge";
+    const handovers = shares.flatMap((share) => share.handovers);
+    const request = claimTxn(this.#name, { handovers, receipts, seen, conditionRevision, beside });
+
+    let result: TxnResult & AsOf;
     try {
       // A claim whose response was lost must not be retried: the retry would not recognize its own claim.
-      const result = await context.store.txn(request, { signal });
-      this.#hasLost ||= !result.succeeded && this.#options.pauseOthers !== undefined;
-      if (!result.succeeded) return foundAt(result, 0)[0]?.modRevision === ready[0]?.kv.modRevision ? "overtaken" : "gone";
-      for (const { taker, handovers } of shares) {
-        for (const { claimed, flight } of handovers) taker.messages.push(messageOf(claimed, flight, result.revision));
-        if (taker.needsRecord) taker.resolve(this.#position);
-      }
-      return "claimed";
+      result = await context.store.txn(request, { signal });
     } catch (error) {
       if (!isReason(error, "requestRepeated")) throw error;
       // The API replays those that were carried out before, and sends the others again.
       for (const { taker } of recorded) taker.reject(error);
       return "overtaken";
     }
+    if (result.succeeded) {
+      this.#deliver(shares, result.revision);
+      return "claimed";
+    }
+    if (pauseOthers !== undefined) this.#hasLost = true;
+    const isFirstUnchanged = foundAt(result, 0)[0]?.modRevision === ready[0]?.kv.modRevision;
+    return isFirstUnchanged ? "overtaken" : "gone";
+  }
+
+  /** What a claim writes besides its messages and acknowledgements. @returns undefined if the record of a request would be too large */
+  #operationsBeside(recorded: readonly Share[]): Operation[] | undefined {
+    const records = recorded.map(({ taker, handovers }) => taker.record(handovers, this.#position));
+    if (!records.every((record) => record !== undefined)) return undefined;
+    const operations = records.length === 0 ? [] : [extrasOp({ records })];
+    if (this.#receipts.length > 0) operations.push(...(this.#options.beside ?? []));
+    return operations;
+  }
+
+  /** Gives the messages of a committed claim to their requests. A recorded request ends with that, since its record is its reply. */
+  #deliver(shares: readonly Share[], revision: number): void {
+    for (const { taker, handovers } of shares) {
+      for (const { claimed, flight } of handovers) taker.messages.push(messageOf(claimed, flight, revision));
+      if (taker.needsRecord) taker.resolve(this.#position);
+    }
   }
 
   /** Distributes messages. @returns the requests that a claim of them carries out, at least in part */
-  #sharesOf(ready: readonly Ready[]): { readonly taker: Taker; readonly handovers: readonly Handover[] }[] {
+  #sharesOf(ready: readonly Ready[]): Share[] {
     const { visibilityMs, pop } = this.#options;
     const deadline = timeDigits(this.#context.host.clockMs() + visibilityMs);
     let at = 0;
@@ -285,6 +338,11 @@ class Take {
       return handovers.length > 0 || onlyAcknowledges ? [{ taker, handovers }] : [];
     });
   }
+}
+
+/** Whether the bodies of several messages exceed what one transaction may move. A single message always fits. */
+function areTooLargeToMove(ready: readonly Ready[]): boolean {
+  return ready.length > 1 && ready.reduce((sum, { body }) => sum + body!.length, 0) > MOVED_BYTES_MAX;
 }
 
 /** Returns the revision of a condition, which this take may have just opened itself; -1 if it is closed. */
