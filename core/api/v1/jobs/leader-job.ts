@@ -18,6 +18,16 @@ const TIMER_MS = { min: 50, max: 60_000 };
 /** Declarations that are inspected on each wake-up. With more of them, the job is run instead. */
 const INSPECTED_MAX = 100;
 
+/**
+ * What a job may do now. The first state that applies holds. Work that has begun continues in all of them but `stopped`.
+ * - `stopped`: the member shuts down. This is final.
+ * - `inactive`: nothing drives the job. With `tick`, this member does not lead, or is draining. With `runDue`, no call is in progress, or
+ *   its signal has fired.
+ * - `paused`: see `isPaused`. The job is reset once, and has no deadline.
+ * - `running`: it begins the work that is due, unless the whole job backs off after an error.
+ */
+type JobState = "stopped" | "inactive" | "paused" | "running";
+
 export abstract class LeaderJob {
   readonly problems: JobProblems;
   readonly #services: V1Services;
@@ -26,12 +36,13 @@ export abstract class LeaderJob {
   /** Everything that is in progress. None rejects. */
   readonly #work = new Set<Promise<void>>();
   #driver: "timer" | "alarm" = "timer";
-  /** Work may begin until this fires. undefined on a follower, and between calls of `runDue`. */
-  #running: AbortSignal | undefined;
+  /** The job is `inactive` once this fires, and while there is none. */
+  #activeUntil: AbortSignal | undefined;
   /** Set while the whole job backs off. */
   #retryAtMs: number | null = null;
-  /** Whether the job was reset because it is paused. */
-  #isSuspended = false;
+  /** Whether `beginDue` has last found the job `paused`, and has therefore reset it. */
+  #wasPaused = false;
+  /** Whether `tick` no longer makes the job active. */
   #isDraining = false;
   /** Ends the current wait of `runDue`. */
   #endWait: (() => void) | undefined;
@@ -79,7 +90,7 @@ export abstract class LeaderJob {
 
   /** When the job has to run next, by the store's clock; null if it has no deadline. */
   get dueAtMs(): number | null {
-    return this.#retryAtMs ?? (this.#isSuspended ? null : this.nextAtMs);
+    return this.#retryAtMs ?? (this.#wasPaused ? null : this.nextAtMs);
   }
 
   /** Whether work is in progress. */
@@ -90,8 +101,9 @@ export abstract class LeaderJob {
   /** For long-lived processes. Begins due work while this member leads, and resets the job when it no longer does. Never throws. */
   tick(): void {
     const { member } = this.#services;
-    if (this.#isDraining || member.status().leaderId !== member.memberId) return this.#resign();
-    this.#running = this.stopped;
+    const mayRun = !this.#isDraining && member.status().leaderId === member.memberId;
+    if (!mayRun) return this.#deactivate();
+    this.#activeUntil = this.stopped;
     this.beginDue();
   }
 
@@ -103,7 +115,9 @@ export abstract class LeaderJob {
    */
   async runDue(signal: AbortSignal): Promise<number | null> {
     const { member, host } = this.#services;
-    [this.#driver, this.#running, this.#retryAtMs] = ["alarm", signal, null];
+    this.#driver = "alarm";
+    this.#activeUntil = signal;
+    this.#retryAtMs = null;
     try {
       for (;;) {
         await member.store.untilEventsQueued?.();
@@ -111,11 +125,11 @@ export abstract class LeaderJob {
         if (!this.isBusy) break;
         await this.#waitForWork();
       }
-      if (!this.stopped.aborted && !this.#isSuspended) this.beforeSleep();
+      if (!this.stopped.aborted && !this.#wasPaused) this.beforeSleep();
     } catch (error) {
       this.restartAfter(error);
     }
-    this.#running = undefined;
+    this.#activeUntil = undefined;
     return signal.aborted ? host.clockMs() : this.dueAtMs;
   }
 
@@ -127,7 +141,7 @@ export abstract class LeaderJob {
   /** For long-lived processes, before `stop`: begins no more work, even while this member leads. Work in progress continues. */
   drain(): void {
     this.#isDraining = true;
-    this.#resign();
+    this.#deactivate();
   }
 
   /** Abandons all work and timers, when the member shuts down. */
@@ -148,22 +162,27 @@ export abstract class LeaderJob {
 
   /** Whether new work may begin. */
   protected get mayBegin(): boolean {
-    return this.#isRunning && !this.isPaused;
+    return this.#state === "running";
   }
 
-  get #isRunning(): boolean {
-    return this.#running?.aborted === false && !this.stopped.aborted;
+  get #state(): JobState {
+    if (this.stopped.aborted) return "stopped";
+    if (this.#activeUntil === undefined || this.#activeUntil.aborted) return "inactive";
+    return this.isPaused ? "paused" : "running";
   }
 
   /** Calls `begin`, if work may begin and the job is not backing off. Never throws. */
   protected beginDue(): void {
-    if (!this.#isRunning || (this.#retryAtMs !== null && this.#retryAtMs > this.#services.host.clockMs())) return;
-    this.#retryAtMs = null;
+    const isBackingOff = this.#retryAtMs !== null && this.#retryAtMs > this.#services.host.clockMs();
+    if (isBackingOff) return;
     try {
-      const wasSuspended = this.#isSuspended;
-      this.#isSuspended = this.isPaused;
-      if (!this.#isSuspended) this.begin();
-      else if (!wasSuspended) this.reset();
+      const state = this.#state;
+      if (state === "stopped" || state === "inactive") return;
+      const isNewlyPaused = state === "paused" && !this.#wasPaused;
+      this.#wasPaused = state === "paused";
+      this.#retryAtMs = null;
+      if (state === "running") this.begin();
+      if (isNewlyPaused) this.reset();
       if (!this.isBusy) this.problems.recordSuccess(null);
     } catch (error) {
       this.restartAfter(error);
@@ -198,12 +217,12 @@ export abstract class LeaderJob {
     this.#retryAtMs = this.backOff(null, error);
   }
 
-  #resign(): void {
+  #deactivate(): void {
     // Work that was in progress can still fail after the first call.
     this.problems.clear();
     this.#retryAtMs = null;
-    if (this.#running === undefined) return;
-    this.#running = undefined;
+    if (this.#activeUntil === undefined) return;
+    this.#activeUntil = undefined;
     this.reset();
   }
 
