@@ -125,20 +125,14 @@ export async function putSchedule(
   context: RecipeContext,
   name: string,
   schedule: Schedule,
-  { author, tokenId, derivation, firstAtMs = null, beside, signal }: PutScheduleOptions = {},
+  options: PutScheduleOptions = {},
 ): Promise<AsOf> {
   checkSchedule(schedule);
+  const { firstAtMs = null, beside, signal } = options;
   const key = scheduleKey(name);
-  const overlap = schedule.overlap === "skip" ? "skip" : undefined;
-  const put = (old?: ScheduleState): Operation[] => {
-    const dueMs = typeof old?.nextAtMs === "number" ? old.nextAtMs : null;
-    // A stopped schedule keeps its time too, so that `catchUp` applies to the runs since then.
-    const keepsTime = old !== undefined && hasSameTimes(old, schedule) && (dueMs !== null || old.problem === null);
-    const nextAtMs = keepsTime ? dueMs : firstAtMs;
-    // The outcomes of runs are looked up in the queue.
-    const runs = old?.queue === schedule.queue ? old.runs : undefined;
-    const kept = { paused: old?.paused, runs: keepsTime ? runs : withMissedRun(runs, dueMs, context.host.clockMs()) };
-    return [putOp(key, encode({ ...schedule, ...kept, overlap, nextAtMs, problem: null, token: undefined })), ...recordOps(context)];
+  const put = (old: ScheduleState | undefined): Operation[] => {
+    const stored = replacementOf(old, schedule, { firstAtMs, nowMs: context.host.clockMs() });
+    return [putOp(key, encode(stored)), ...recordOps(context)];
   };
   for (;;) {
     const { compare = [], operations = [] } = (await beside?.()) ?? {};
@@ -148,22 +142,46 @@ export async function putSchedule(
     } catch (error) {
       if (!isReason(error, "permissionDenied")) throw error;
       // A role that may only write cannot compare.
-      const result = await commit(context, txnOf(compare, [...put(), ...operations]), { signal });
+      const result = await commit(context, txnOf(compare, [...put(undefined), ...operations]), { signal });
       if (result.succeeded) return result;
       continue;
     }
-    const running = old?.problem === null && hasSameTimes(old, schedule) ? old : undefined;
-    const wanted = { by: author, ...schedule, overlap };
-    const isSame =
-      running !== undefined &&
-      running.token?.id === tokenId &&
-      running.token?.derivation === derivation &&
-      (["queue", "body", "catchUp", "overlap", "by"] as const).every((field) => running[field] === wanted[field]);
-    const writes = isSame ? unchangedOps(context, key, running.modRevision) : put(old);
-    const request = txnOf([modifiedAt(key, old?.modRevision ?? 0), ...compare], [...writes, ...operations]);
+    const oldRevision = old?.modRevision ?? 0;
+    const isUnchanged = old !== undefined && isUpToDate(old, schedule, options);
+    const writes = isUnchanged ? unchangedOps(context, key, oldRevision) : put(old);
+    const request = txnOf([modifiedAt(key, oldRevision), ...compare], [...writes, ...operations]);
     const { succeeded, revision } = await commit(context, request, { signal });
-    if (succeeded) return { revision: isSame ? running.modRevision : revision };
+    if (succeeded) return { revision: isUnchanged ? oldRevision : revision };
   }
+}
+
+/** Whether a stored schedule already runs as declared, and with the writer's permissions. Writing a stopped one restarts it. */
+function isUpToDate(old: ScheduleState, schedule: Schedule, { author, tokenId, derivation }: PutScheduleOptions): boolean {
+  const wanted = { by: author, ...schedule, overlap: storedOverlap(schedule) };
+  const hasSameFields = (["queue", "body", "catchUp", "overlap", "by"] as const).every((field) => old[field] === wanted[field]);
+  const hasSameToken = old.token?.id === tokenId && old.token?.derivation === derivation;
+  return old.problem === null && hasSameTimes(old, schedule) && hasSameFields && hasSameToken;
+}
+
+/** What to store for a declared schedule: its fields, and as much of the old one's state as still applies. */
+function replacementOf(
+  old: ScheduleState | undefined,
+  schedule: Schedule,
+  { firstAtMs, nowMs }: { readonly firstAtMs: number | null; readonly nowMs: number },
+): StoredSchedule {
+  const dueMs = typeof old?.nextAtMs === "number" ? old.nextAtMs : null;
+  // A stopped schedule keeps its time too, so that `catchUp` applies to the runs since then.
+  const keepsTime = old !== undefined && hasSameTimes(old, schedule) && (dueMs !== null || old.problem === null);
+  const nextAtMs = keepsTime ? dueMs : firstAtMs;
+  // The outcomes of runs are looked up in the queue.
+  const oldRuns = old?.queue === schedule.queue ? old.runs : undefined;
+  const runs = keepsTime ? oldRuns : withMissedRun(oldRuns, dueMs, nowMs);
+  return { ...schedule, paused: old?.paused, runs, overlap: storedOverlap(schedule), nextAtMs, problem: null, token: undefined };
+}
+
+/** The default is not stored. */
+function storedOverlap({ overlap }: Schedule): "skip" | undefined {
+  return overlap === "skip" ? "skip" : undefined;
 }
 
 function hasSameTimes(a: Schedule, b: Schedule): boolean {
@@ -368,42 +386,78 @@ export async function stopSchedules(context: RecipeContext, { problemOf, onStopp
   }
 }
 
+/**
+ * Sends the messages of a schedule that is due, and stores its next time. A schedule that has no time yet only gets its first one.
+ * @returns when to check it again; null if only a change can make it due
+ */
 async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: NextTick, options: FirePass): Promise<number | null> {
-  const { name, modRevision, ...rest } = schedule;
+  const { name, modRevision, queue, nextAtMs: dueMs } = schedule;
   const now = context.host.clockMs();
-  const capacity = await queueCapacity(context, rest.queue, options);
-  const isSkipped = rest.nextAtMs !== null && rest.overlap === "skip" && (await hasUnfinishedRun(context, schedule, options));
-  if (rest.nextAtMs !== null && capacity.free < 1 && rest.catchUp !== "none" && !isSkipped) {
-    options.onFull?.(schedule);
-    return options.onFull === undefined ? now + FULL_MS : null;
+  const capacity = await queueCapacity(context, queue, options);
+  const isDue = dueMs !== null;
+  const isSkipped = isDue && schedule.overlap === "skip" && (await hasUnfinishedRun(context, schedule, options));
+  const waitsForCapacity = isDue && !isSkipped && capacity.free < 1 && schedule.catchUp !== "none";
+  if (waitsForCapacity) {
+    if (options.onFull === undefined) return now + FULL_MS;
+    options.onFull(schedule);
+    return null;
   }
-  let stored: StoredSchedule;
-  let times: readonly number[] = [];
+
+  let firing: Firing | undefined;
   try {
-    let { nextAtMs, runs } = rest;
-    if (nextAtMs === null) {
-      nextAtMs = nextTick(rest, options.writtenAtMs?.(schedule) ?? now);
-      if (nextAtMs === null) return null; // its last run has passed
-    } else {
-      const [dueMs, at] = [nextAtMs, Math.floor(now)];
-      const limits = { now, most: isSkipped ? 0 : Math.min(capacity.free, TICKS_MAX), missedBeforeMs: options.missedBeforeMs };
-      ({ times, nextAtMs } = due(isSkipped ? { ...rest, catchUp: "none" } : rest, dueMs, nextTick, limits));
-      const added = times.map((ms, index): StoredRun => ({ scheduledAt: Math.floor(ms), at, pending: { index, nextAtMs } })).toReversed();
-      if (times[0] !== dueMs) added.push({ scheduledAt: Math.floor(dueMs), at, outcome: isSkipped ? "skipped" : "missed" });
-      runs = trimRuns([...added, ...(runs ?? [])]);
-    }
-    stored = { ...rest, nextAtMs, runs };
+    firing = isDue
+      ? planDueRuns(schedule, dueMs, nextTick, { now, isSkipped, free: capacity.free, missedBeforeMs: options.missedBeforeMs })
+      : planFirstRun(schedule, nextTick, options.writtenAtMs?.(schedule) ?? now);
   } catch (error) {
-    stored = { ...rest, problem: (error as Error).message };
+    // Its times are invalid, which stops it.
+    firing = { times: [], stored: { ...schedule, problem: (error as Error).message } };
   }
+  if (firing === undefined) return null;
+
+  const { times, stored } = firing;
   const messages = times.map((ms) => messageOf(schedule, ms));
-  const compare = [modifiedAt(scheduleKey(name), modRevision), ...(times.length === 0 ? [] : capacity.compare)];
-  const request = txnOf(compare, [putOp(scheduleKey(name), encode(stored)), ...messages, ...(times.length === 0 ? [] : capacity.count)]);
-  const { succeeded } = await commit(context, request, options);
+  const bound = messages.length === 0 ? { compare: [], count: [] } : capacity;
+  const compare = [modifiedAt(scheduleKey(name), modRevision), ...bound.compare];
+  const writes = [putOp(scheduleKey(name), encode(stored)), ...messages, ...bound.count];
+  const { succeeded } = await commit(context, txnOf(compare, writes), options);
   if (succeeded) return stored.problem === null ? stored.nextAtMs : null;
   // Another member was faster, the response was lost, or the queue's maximum length has changed. The next check resolves it.
-  forgetBound(context, rest.queue);
+  forgetBound(context, queue);
   return now;
+}
+
+/** What one transaction of `fire` writes. */
+interface Firing {
+  /** The times to send messages for. */
+  readonly times: readonly number[];
+  readonly stored: StoredSchedule;
+}
+
+/** @returns undefined if the schedule's last run has passed */
+function planFirstRun(schedule: ScheduleState, nextTick: NextTick, afterMs: number): Firing | undefined {
+  const nextAtMs = nextTick(schedule, afterMs);
+  return nextAtMs === null ? undefined : { times: [], stored: { ...schedule, nextAtMs } };
+}
+
+interface DueRunsOptions extends Pick<FirePass, "missedBeforeMs"> {
+  readonly now: number;
+  /** Whether the runs are left out, because the previous one has not finished. */
+  readonly isSkipped: boolean;
+  /** How many more messages the queue accepts. */
+  readonly free: number;
+}
+
+/** Chooses which of the runs since `dueMs` to send, and adds them to the schedule's list of runs. */
+function planDueRuns(schedule: ScheduleState, dueMs: number, nextTick: NextTick, options: DueRunsOptions): Firing {
+  const { now, isSkipped, free, missedBeforeMs } = options;
+  const { times, nextAtMs } = isSkipped
+    ? due({ ...schedule, catchUp: "none" }, dueMs, nextTick, { now, most: 0, missedBeforeMs })
+    : due(schedule, dueMs, nextTick, { now, most: Math.min(free, TICKS_MAX), missedBeforeMs });
+  const at = Math.floor(now);
+  const newRuns = times.map((ms, index): StoredRun => ({ scheduledAt: Math.floor(ms), at, pending: { index, nextAtMs } })).toReversed();
+  const isFirstSent = times[0] === dueMs;
+  if (!isFirstSent) newRuns.push({ scheduledAt: Math.floor(dueMs), at, outcome: isSkipped ? "skipped" : "missed" });
+  return { times, stored: { ...schedule, nextAtMs, runs: trimRuns([...newRuns, ...(schedule.runs ?? [])]) } };
 }
 
 /**
