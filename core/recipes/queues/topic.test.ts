@@ -2,7 +2,9 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
-import type { RecipeContext } from "../client-port.ts";
+import { errCompacted, errPermissionDenied } from "../../errors.ts";
+import { overlay } from "../../overlay.ts";
+import type { Host, RecipeContext, Store } from "../client-port.ts";
 import { deleteOp, txnOf } from "../requests.ts";
 import { moveCursor, eventsAfter, publish, readCursor, readEvents, readRetention, setRetention, subscribe } from "./topic.ts";
 
@@ -88,6 +90,73 @@ describe("a subscriber", () => {
     }
     expect((await lab.run(steps)).filter((step) => step !== "reset")).toEqual(["0", "1", "2", "3", "4", "5"]);
   });
+});
+
+describe("a subscriber whose watch fails", () => {
+  /** A client whose first watch throws, at once or after its first events and `beforeFailure`. @returns it, and the revisions at which its watches start */
+  function failingOnce(error: Error, beforeFailure?: () => Promise<unknown>): { context: RecipeContext; starts: unknown[] } {
+    const { store, host } = lab.client().context;
+    const starts: unknown[] = [];
+    const watch: Store["watch"] = async function* (request) {
+      if (starts.push(request.startRevision) > 1) return yield* store.watch(request);
+      if (beforeFailure === undefined) throw error;
+      for await (const batch of store.watch(request)) {
+        yield batch;
+        if (batch.events.length === 0) continue;
+        await beforeFailure();
+        throw error;
+      }
+    };
+    return { context: { host, store: overlay(store, { watch }) }, starts };
+  }
+
+  let first: number;
+  beforeEach(async () => void (first = await lab.run(send(lab.client().context, "a"))));
+
+  test("by a compaction continues after the last event that it has got, and watches from the revision of its read", async () => {
+    const { context: publisher } = lab.client();
+    const revision = await lab.run(send(publisher, "b"));
+    const writeElsewhere = () => setRetention(publisher, "other", {});
+    const { context, starts } = failingOnce(errCompacted({ compactRevision: revision }), writeElsewhere);
+    const steps = received(context, 2, first);
+    await lab.advance(10);
+    await lab.run(send(publisher, "c"));
+    expect([await lab.run(steps), starts]).toEqual([
+      ["b", "c"],
+      [first + 1, revision + 2],
+    ]);
+  });
+
+  test("because the store has lost its data gets one reset, and then all events", async () => {
+    const { context } = failingOnce(errCompacted({ compactRevision: first }));
+    expect(await lab.run(received(context, 2, first + 100))).toEqual(["reset", "a"]);
+  });
+
+  test("for another reason gets the error", async () => {
+    const { context } = failingOnce(errPermissionDenied());
+    await expect(lab.run(received(context, 1))).rejects.toMatchObject({ reason: "permissionDenied" });
+  });
+});
+
+test("a subscription that waits for an unreachable store does not watch yet, and ends without an error", async () => {
+  const client = lab.client();
+  client.cutOff();
+  const ending = new AbortController();
+  const connection = { hasAnswered: false, failure: undefined, failedMs: -Infinity } as NonNullable<Host["connection"]>;
+  const context = { ...client.context, host: { ...client.context.host, connection } };
+  const step = subscribe(context, "news", { after: 1, signal: ending.signal }).next();
+  await lab.advance(5_000);
+  ending.abort();
+  expect(await lab.run(step)).toEqual({ done: true, value: undefined });
+  expect(client.calls.map(({ kind }) => kind)).not.toContain("watch");
+});
+
+test("from the beginning, a subscriber gets no reset for events that were deleted", async () => {
+  const { context } = lab.client();
+  await lab.run(setRetention(context, "news", { maxCount: 1 }));
+  for (const text of ["a", "b"]) await lab.run(send(context, text));
+  await lab.run(lab.compact());
+  expect(await lab.run(received(context, 1, 0))).toEqual(["b"]);
 });
 
 describe("publishing", () => {

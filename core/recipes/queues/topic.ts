@@ -264,49 +264,62 @@ interface FromOptions extends CallOptions {
  */
 export async function* subscribe(context: RecipeContext, name: string, options: FromOptions = {}): AsyncGenerator<TopicStep, void, void> {
   warnUnknown(context.host, "topic.subscribe", options, ["after", "signal", "read"]);
-  const { after, signal, read = readRetainedEvents } = options;
+  const { after, signal } = options;
   const readRevision = async (): Promise<number> => (await readEvents(context, name, { limit: 1, signal })).revision;
   try {
     const starting = { signal, isLongLived: true };
     let cursor = parseAfter(after ?? (await firstResponse(context, readRevision, starting)));
     if (after !== undefined) await untilReachable(context, readRevision, starting);
-    // From the beginning, events that were already deleted do not count as missing.
-    for (let isSure = cursor !== 0; !signal?.aborted; isSure = true) {
-      if (isSure) {
-        try {
-          const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, resumes: true, noDelete: true, signal };
-          for await (const { events, revision } of context.store.watch(watching)) {
-            for (const { kv } of events) yield { kind: "event", ...eventIn(kv, name) };
-            cursor = revision;
-          }
-          return;
-        } catch (error) {
-          if (!isReason(error, "compacted")) throw error;
-          if (hasLostRevision(error, cursor)) {
-            // The numbers of events have begun again.
-            [cursor, isSure] = [0, false];
-            yield { kind: "reset", revision: 0 };
-          }
+    if (cursor === 0 && !signal?.aborted) cursor = yield* catchUp(context, name, "beginning", options);
+    // The watch delivers all events, unless the history after the cursor is gone. The retained events then have to be read.
+    while (!signal?.aborted) {
+      try {
+        const watching = { ...keysUnder(eventsOf(name)), startRevision: cursor + 1, resumes: true, noDelete: true, signal };
+        for await (const { events, revision } of context.store.watch(watching)) {
+          for (const { kv } of events) yield { kind: "event", ...eventIn(kv, name) };
+          cursor = revision;
         }
-      }
-      // Each further page begins with the last event again. The oldest are deleted first, so if that is still there, none is missing.
-      for (let again = 0; ; again = 1) {
-        const { events, more, revision } = await read(context, name, { after: cursor - again, signal });
-        const seen = cursor;
-        const [first] = events;
-        // Checked after the read, because events can expire in between.
-        const isGap = again
-          ? first?.revision !== cursor
-          : isSure && mayHaveGap(await commit(context, txnOf([], gapReads(name, cursor)), { signal }), cursor);
-        if (isGap) yield { kind: "reset", revision: cursor };
-        for (const event of events) if ((cursor = event.revision) > seen) yield { kind: "event", ...event };
-        if (more) continue;
-        cursor = revision;
-        break;
+        return;
+      } catch (error) {
+        if (!isReason(error, "compacted")) throw error;
+        // If the store has lost its data, the numbers of events have begun again.
+        const hasLostData = hasLostRevision(error, cursor);
+        if (hasLostData) yield { kind: "reset", revision: 0 };
+        cursor = yield* catchUp(context, name, hasLostData ? "beginning" : cursor, options);
       }
     }
   } catch (error) {
     if (!signal?.aborted) throw error;
+  }
+}
+
+/**
+ * Yields the retained events after a cursor, and a reset wherever some may be missing.
+ * @param from the cursor. From the beginning, events that were already deleted do not count as missing
+ * @returns the revision up to which it has read
+ */
+async function* catchUp(
+  context: RecipeContext,
+  name: string,
+  from: number | "beginning",
+  { signal, read = readRetainedEvents }: FromOptions,
+): AsyncGenerator<TopicStep, number, void> {
+  let cursor = from === "beginning" ? 0 : from;
+  let page = await read(context, name, { after: cursor, signal });
+  // Checked after the read, because events can expire in between.
+  let hasGap = from !== "beginning" && mayHaveGap(await commit(context, txnOf([], gapReads(name, cursor)), { signal }), cursor);
+  for (;;) {
+    if (hasGap) yield { kind: "reset", revision: cursor };
+    for (const event of page.events) {
+      if (event.revision <= cursor) continue;
+      cursor = event.revision;
+      yield { kind: "event", ...event };
+    }
+    if (!page.more) return page.revision;
+    // Each further page begins with the last event again. The oldest are deleted first, so if that is still there, none is missing.
+    page = await read(context, name, { after: cursor - 1, signal });
+    const [first] = page.events;
+    hasGap = first?.revision !== cursor;
   }
 }
 
