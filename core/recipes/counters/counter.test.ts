@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
@@ -74,6 +74,42 @@ describe("adding", () => {
     await expect(lab.run(addToCounter(a, "d", 1n))).rejects.toMatchObject({ details: { bound: "max" } });
   });
 
+  test("keeps the counter's own key within 64 bits, even if its shards make up for it", async () => {
+    const { context } = lab.client();
+    await lab.run(setCounter(context, "c", 2n ** 63n - 1n));
+    await lab.run(addToCounter(context, "c", -5n, { shards: 2 }));
+    await expect(lab.run(addToCounter(context, "c", 1n))).rejects.toMatchObject({ details: { bound: "max" } });
+  });
+
+  test("counts shards that were written since the last known value, also in the result of a repeat", async () => {
+    const { context } = lab.client();
+    await lab.run(addToCounter(context, "c", 1n));
+    await lab.run(addToCounter(lab.client().context, "c", 10n, { shards: 2 }));
+    const addOnce = async () => (await lab.run(addToCounter(context, "c", 100n, { idempotencyKey: "k" }))).value;
+    expect([await addOnce(), await addOnce()]).toEqual([111n, 111n]);
+  });
+
+  test("with a key that was used adds nothing, even if the last known value is current", async () => {
+    const { context } = lab.client();
+    const addOnce = async () => (await lab.run(addToCounter(context, "c", 1n, { idempotencyKey: "k" }))).value;
+    expect([await addOnce(), await addOnce()]).toEqual([1n, 1n]);
+  });
+
+  test("without a known value reads first, which costs no log entry", async () => {
+    const { context } = lab.client();
+    const txn = vi.spyOn(context.store, "txn");
+    await lab.run(addToCounter(context, "c", 1n));
+    expect(txn.mock.calls.map(([{ success }]) => success[0]?.op)).toEqual(["range", "put"]);
+  });
+
+  test("on a member takes one transaction, even if another client has changed the counter", async () => {
+    await lab.run(addToCounter(lab.client().context, "c", 1n));
+    const { context, calls } = lab.client();
+    const member = { ...context, store: overlay(context.store, { hasTxnExtras: true }) };
+    expect((await lab.run(addToCounter(member, "c", 1n))).value).toBe(2n);
+    expect(calls.map(({ kind }) => kind)).toEqual(["range", "txn"]);
+  });
+
   test("fails if the value is not a number", async () => {
     const { context } = lab.client();
     await lab.txn(txnOf([], [putOp(ascii("/quorate/counters/c"), ascii("x"))]));
@@ -105,6 +141,20 @@ describe("while another client keeps adding to shards", () => {
   test("an addition with a bound fails with contended, and changes nothing", async () => {
     await expect(lab.run(addToCounter(after(addToShard), "c", 1n, { max: 1_000n }))).rejects.toMatchObject({ reason: "contended" });
     expect(lab.keys().map(({ key }) => key)).not.toContain("/quorate/counters/c");
+  });
+
+  test("an addition with a bound notices that the shards were deleted", async () => {
+    await lab.run(addToShard());
+    let transactions = 0;
+    // The first transaction reads the counter, and the second would add.
+    const context = after(async () => ++transactions === 2 && deleteCounter(lab.client().context, "c"));
+    await expect(lab.run(addToCounter(context, "c", -1n, { min: 0n }))).rejects.toMatchObject({ details: { bound: "min" } });
+  });
+
+  test("races for the counter's own key do not count towards contended", async () => {
+    let races = 0;
+    const context = after(async () => races++ < 20 && addToCounter(lab.client().context, "c", 1n));
+    expect((await lab.run(addToCounter(context, "c", 1n, { max: 1_000n }))).value).toBe(21n);
   });
 
   test("a role that may only use the counter's own key can still add", async () => {

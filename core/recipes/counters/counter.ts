@@ -8,7 +8,7 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errConflict, errContended, isReason } from "../../errors.ts";
-import type { Compare, KeyRange, KeyValue, Operation } from "../../store/command.ts";
+import type { Compare, KeyRange, KeyValue, Operation, TxnRequest } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, deduplicate } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
@@ -111,43 +111,80 @@ interface Target {
   readonly shardKeys?: KeyRange;
 }
 
-async function add(
-  context: RecipeContext,
-  { key, shardKeys }: Target,
-  n: bigint,
-  { min, max, signal }: AddOptions,
-  parts: DedupParts,
-): Promise<Count> {
+/** The state of a counter on which an attempt to add is based. */
+interface Basis {
+  /** `guess`: it was known before this call, and may be outdated. `read`: a transaction of this call has returned it. */
+  readonly kind: "guess" | "read";
+  /** The key to write. */
+  readonly own: Seen;
+  readonly shards: readonly KeyValue[];
+}
+
+/** What an attempt writes, and on which conditions. */
+interface Addition {
+  readonly compare: readonly Compare[];
+  /** The new value of the key. */
+  readonly own: bigint;
+  /** The same with the shards. */
+  readonly total: bigint;
+}
+
+/** Repeats a compare-and-swap until it succeeds. A transaction that does not add returns the basis for the next one. */
+async function add(context: RecipeContext, target: Target, n: bigint, options: AddOptions, parts: DedupParts): Promise<Count> {
+  const { key, shardKeys } = target;
   const isMember = context.store.hasTxnExtras === true;
-  const isBounded = (min ?? max) !== undefined;
-  const read = [rangeOp(oneKey(key)), ...parts.reads, ...(shardKeys ? [rangeOp(shardKeys)] : [])];
-  let seen = isMember ? await readLocally(context, key) : lastSeen.get(context.host)?.get(key);
+  const reads = [rangeOp(oneKey(key)), ...parts.reads, ...(shardKeys ? [rangeOp(shardKeys)] : [])];
+  const known = isMember ? await readLocally(context, key) : lastSeen.get(context.host)?.get(key);
   // Most counters have no shards, so the first attempt assumes that.
-  let shards: readonly KeyValue[] = [];
+  let basis: Basis | undefined = known && { kind: "guess", own: known, shards: [] };
   let shardRaces = 0;
-  for (let hasRead = false; ; hasRead = true) {
-    const own = (seen?.value ?? 0n) + n;
-    const value = own + sumOf(shards);
-    const refusal = refusalOf(value, min, max) ?? refusalOf(own);
-    if (refusal !== null && hasRead) throw refusal;
+  for (;;) {
+    const addition = basis && planAddition(target, basis, n, options, parts);
     if (shardRaces > SHARD_RACES_MAX) throw errContended({ retryAfterMs: CONTENDED_RETRY_MS });
-    const isTry = seen !== undefined && refusal === null;
-    const compare = [modifiedAt(key, seen?.modRevision ?? 0), ...notDeleted(shards), ...parts.compare];
-    // Without a bound, the shards may change after this call has read them. Otherwise busy shards would keep it from ever succeeding.
-    if (shardKeys && (isBounded || !hasRead)) compare.push(notWrittenAfter(shardKeys, lastChangeOf(shards)));
-    const request = isTry ? txnOf(compare, [putOp(key, ascii(`${own}`)), ...parts.record(ascii(`${value}`))], read) : txnOf([], read);
-    const result = await commit(context, request, { signal, shouldRetry: isNotApplied });
-    if (isTry && result.succeeded) {
-      if (!isMember) remember(lastSeen, context.host, key, { value: own, modRevision: result.revision });
-      return withJson({ value, revision: result.revision });
+    const request = addition ? additionTxn(key, addition, parts, reads) : txnOf([], reads);
+    const result = await commit(context, request, { signal: options.signal, shouldRetry: isNotApplied });
+    if (addition && result.succeeded) {
+      if (!isMember) remember(lastSeen, context.host, key, { value: addition.own, modRevision: result.revision });
+      return withJson({ value: addition.total, revision: result.revision });
     }
+
     const recorded = parts.recorded(parts.reads.length > 0 ? foundAt(result, 1) : []);
     if (recorded !== undefined) return withJson({ value: BigInt(recorded.result), revision: recorded.revision });
-    const fresh = seenIn(foundAt(result, 0));
-    if (fresh.modRevision === seen?.modRevision) shardRaces++;
-    seen = fresh;
-    shards = foundAt(result, 1 + parts.reads.length);
+    const own = seenIn(foundAt(result, 0));
+    const isOwnKeyUnchanged = own.modRevision === basis?.own.modRevision;
+    if (isOwnKeyUnchanged) shardRaces++;
+    basis = { kind: "read", own, shards: foundAt(result, 1 + parts.reads.length) };
   }
+}
+
+/**
+ * @returns undefined if a guess would cross a bound, so that the counter has to be read first
+ * @throws QuorateError `conflict` if what was read would cross it
+ */
+function planAddition(
+  { key, shardKeys }: Target,
+  basis: Basis,
+  n: bigint,
+  { min, max }: AddOptions,
+  parts: DedupParts,
+): Addition | undefined {
+  const own = basis.own.value + n;
+  const total = own + sumOf(basis.shards);
+  const refusal = refusalOf(total, min, max) ?? refusalOf(own);
+  if (refusal !== null) {
+    if (basis.kind === "read") throw refusal;
+    return undefined;
+  }
+  const compare = [modifiedAt(key, basis.own.modRevision), ...notDeleted(basis.shards), ...parts.compare];
+  const isBounded = (min ?? max) !== undefined;
+  // Without a bound, the shards may change after this call has read them. Otherwise busy shards would keep it from ever succeeding.
+  const mayShardsChange = basis.kind === "read" && !isBounded;
+  if (shardKeys && !mayShardsChange) compare.push(notWrittenAfter(shardKeys, lastChangeOf(basis.shards)));
+  return { compare, own, total };
+}
+
+function additionTxn(key: Bytes, { compare, own, total }: Addition, parts: DedupParts, reads: readonly Operation[]): TxnRequest {
+  return txnOf(compare, [putOp(key, ascii(`${own}`)), ...parts.record(ascii(`${total}`))], reads);
 }
 
 /** A member's own copy also has what others wrote, so that an uncontended add does not cost a failed transaction first. */
