@@ -6,7 +6,7 @@ import { errAbsent, errBadField } from "../../../errors.ts";
 import { unchangedOps } from "../../../recipes/declare.ts";
 import { segmentOf } from "../../../recipes/names.ts";
 import { isSameAuthor } from "../../../recipes/push/author.ts";
-import { readSecret, readTarget } from "../../../recipes/push/target.ts";
+import { type TargetPlan, readSecret, readTarget } from "../../../recipes/push/target.ts";
 import {
   type Checkpoint,
   SOURCE_KINDS,
@@ -21,7 +21,7 @@ import {
 import { appendOp, deleteOp, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../../../recipes/requests.ts";
 import { commit, readKeys } from "../../../recipes/retry.ts";
 import { errForeignValue } from "../../../recipes/stored.ts";
-import type { Operation } from "../../../store/command.ts";
+import type { KeyValue, Operation } from "../../../store/command.ts";
 import { readKey } from "../../read-keys.ts";
 import { nameParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
@@ -122,6 +122,40 @@ function declaredReply(declared: object, { status, cursor, problem }: Progress, 
   return json(status, { ...declared, cursor: cursor ?? revision, problem }, revision, NO_STORE);
 }
 
+/** What a declaration does to the stored subscription. */
+type Change =
+  /** `restart`: the key holds another source, or no subscription. The cursor begins with the declaration in both cases. */
+  | { readonly kind: "create" | "restart"; readonly kept?: undefined }
+  /** `update`: the queue or the author changes. The cursor stays in both cases. */
+  | { readonly kind: "update" | "none"; readonly kept: Subscription };
+
+function changeOf(kv: KeyValue | undefined, { source, queue, author }: Pick<Subscription, "source" | "queue" | "author">): Change {
+  if (kv === undefined) return { kind: "create" };
+  const old = subscriptionIn(kv);
+  const hasSameSource = old?.source.kind === source.kind && old.source.name === source.name;
+  if (!hasSameSource) return { kind: "restart" };
+  const isUnchanged = old.queue === queue && isSameAuthor(old.author, author);
+  return { kind: isUnchanged ? "none" : "update", kept: old };
+}
+
+function progressAfter(call: Pick<Call, "services" | "caller">, change: Change, isTargetChanged: boolean): Progress {
+  const { services } = call;
+  const before = change.kept && toJson(call, change.kept);
+  // Writing the subscription ends all its problems, and writing the target ends those of the target.
+  const remainingProblem = (): string | null => {
+    if (change.kind !== "none") return null;
+    return isTargetChanged ? feedProblem(services, change.kept) : before!.problem;
+  };
+  const status = change.kind === "create" ? 201 : 200;
+  return { status, cursor: before?.cursor, problem: pauseProblem(services.member.store) ?? remainingProblem() };
+}
+
+/** The fields of the reply that show the target, after it was committed at a revision. */
+function targetFields({ services, member }: Pick<Call, "services" | "member">, plan: TargetPlan, revision: number): object {
+  const target = plan.isChanged ? { ...plan.target, revision } : plan.target;
+  return { target: targetToJson(services, target, member.store), secret: plan.secret };
+}
+
 const put = operation("PUT", PATH, () => ({
   group: GROUPS.subscriptions,
   summary: "Declares a subscription, which adds a message to a queue for each later change of its source.",
@@ -138,43 +172,31 @@ const put = operation("PUT", PATH, () => ({
     201: { description: "The subscription is created.", schema: declaredOut },
   },
   handle: async (call) => {
-    const { context, services, signal } = call;
+    const { context, signal } = call;
     const { name } = call.params;
     const { source, queue = name, target } = call.body;
     const key = subscriptionKey(name);
     segmentOf(queue, "queue");
-    if (source.kind === "dead" && source.name === queue)
-      throw errBadField("queue", "queue: must differ from source.dead; by default, it is the name of the subscription");
+    const feedsItself = source.kind === "dead" && source.name === queue;
+    if (feedsItself) throw errBadField("queue", "queue: must differ from source.dead; by default, it is the name of the subscription");
     const check = permissionCheck(key, needsOf({ source, queue }));
     const author = authorOfCall(call);
     for (;;) {
       const [kv] = (await readKeys(context, readOf(oneKey(key)), { signal })).kvs;
-      const plan = target && (await planTargetOf(call, queue, target));
-      const old = kv && subscriptionIn(kv);
-      const kept = old?.source.kind === source.kind && old.source.name === source.name ? old : undefined;
-      const isSame = kept?.queue === queue && isSameAuthor(kept.author, author);
-      const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: kept?.since, ...author }));
-      const before = kept && toJson(call, kept);
-      const progress: Progress = {
-        status: kv === undefined ? 201 : 200,
-        cursor: before?.cursor,
-        problem:
-          pauseProblem(services.member.store) ??
-          (!isSame ? null : plan?.isChanged === true ? feedProblem(services, kept) : before!.problem),
-      };
-      const writes = [
-        ...(isSame ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)]),
-        ...(plan?.operations ?? []),
-        ...recordOps(context, utf8Encode(JSON.stringify(progress))),
-      ];
-      const compare = [modifiedAt(key, kv?.modRevision ?? 0), ...(plan?.compare ?? [])];
-      const { succeeded, revision } = await commit(context, txnOf(compare, writes), { signal });
+      const targetPlan = target && (await planTargetOf(call, queue, target));
+      const change = changeOf(kv, { source, queue, author });
+      const progress = progressAfter(call, change, targetPlan?.isChanged === true);
+
+      const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: change.kept?.since, ...author }));
+      const ownWrites = change.kind === "none" ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)];
+      const { compare, operations } = targetPlan ?? { compare: [], operations: [] };
+      const record = recordOps(context, utf8Encode(JSON.stringify(progress)));
+      const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0), ...compare], [...ownWrites, ...operations, ...record]);
+      const { succeeded, revision } = await commit(context, request, { signal });
       if (!succeeded) continue;
-      const subscription = isSame ? kept : subscriptionIn({ key, value, modRevision: revision })!;
-      const pushed = plan && {
-        target: targetToJson(services, { ...plan.target, ...(plan.isChanged && { revision }) }, call.member.store),
-        secret: plan.secret,
-      };
+
+      const subscription = change.kind === "none" ? change.kept : subscriptionIn({ key, value, modRevision: revision })!;
+      const pushed = targetPlan && targetFields(call, targetPlan, revision);
       return declaredReply({ ...toJson(call, subscription), ...pushed }, progress, revision);
     }
   },
