@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../../../../testing/test-store.ts";
 import { listMarks, setMaintenance } from "../../../../recipes/registry/maintenance.ts";
@@ -7,6 +7,7 @@ import { registerEntry } from "../../../../recipes/registry/register-entry.ts";
 
 const INFO = { address: "a" };
 const KEY = "/quorate/services/shop/one";
+const LONGER_THAN_TTL_MS = 60_000;
 
 let store: TestStore;
 let q: TestClient["q"];
@@ -26,36 +27,85 @@ const listed = () => store.run(q.services.list("shop"));
 const statuses = async () => (await listed()).map(({ status }) => status);
 const states = async () => (await store.run(listMarks(q))).map(({ state }) => state);
 
-test("the mark survives heartbeats, updates and a restart, and its end shows the latest status", async () => {
-  const first = await store.run(q.services.register("shop", "one", INFO));
-  expect([await mark(), await mark()]).toEqual([204, 204]);
-  await store.advance(60_000);
-  await store.run(first.update({ status: "passing", port: 1 }));
-  expect(await statuses()).toEqual(["draining"]);
-  await store.run(first.drain("1s"));
-  expect(await states()).toEqual(["absent"]);
-  await store.run(q.services.register("shop", "one", { ...INFO, status: "warning" }));
-  // Releases before 0.7 read only this.
-  expect(store.keys()[KEY]).toContain('"status":"draining"');
-  await unmark();
-  expect([await statuses(), await states()]).toEqual([["warning"], []]);
+describe("an instance of the client in maintenance", () => {
+  const register = (fields = {}) => store.run(q.services.register("shop", "one", { ...INFO, ...fields }));
+  let instance: Awaited<ReturnType<typeof register>>;
+  beforeEach(async () => {
+    instance = await register();
+    await mark();
+  });
+
+  test("can be marked again", async () => {
+    expect([await mark(), await states()]).toEqual([204, ["applied"]]);
+  });
+
+  test("is stored as draining, which is all that releases before 0.7 read", () => {
+    expect(store.keys()[KEY]).toContain('"status":"draining"');
+  });
+
+  test("stays draining through its heartbeats", async () => {
+    await store.advance(LONGER_THAN_TTL_MS);
+    expect(await statuses()).toEqual(["draining"]);
+  });
+
+  test("stays draining if it reports another status", async () => {
+    await store.run(instance.update({ status: "passing", port: 1 }));
+    expect(await statuses()).toEqual(["draining"]);
+  });
+
+  test("leaves its marker behind when it leaves", async () => {
+    await store.run(instance.drain("1s"));
+    expect(await states()).toEqual(["absent"]);
+  });
+
+  test("is draining after a restart", async () => {
+    await store.run(instance.drain("1s"));
+    await register();
+    expect(store.keys()[KEY]).toContain('"status":"draining"');
+  });
+
+  test("shows the status that it has last reported when the maintenance ends", async () => {
+    await store.run(instance.drain("1s"));
+    await register({ status: "warning" });
+    await unmark();
+    expect([await statuses(), await states()]).toEqual([["warning"], []]);
+  });
 });
 
-test("it survives expiry, checks and changes over HTTP, and a renewal writes nothing", async () => {
+describe("an instance with a failing check, registered over HTTP and in maintenance", () => {
   const register = () => store.run(send("PUT", "", { ...INFO, check: { url: "http://a/", failAfter: 1 } }));
-  await register();
-  await mark();
-  await store.advance(60_000);
-  expect(await listed()).toEqual([]);
-  await register();
-  await store.advance(5_000);
-  const before = await listed();
-  await register();
-  expect(await listed()).toEqual(before);
-  await store.run(send("PATCH", "", { status: "warning" }));
-  expect(await listed()).toMatchObject([{ status: "draining", maintenance: { reported: "warning" } }]);
-  await unmark();
-  expect(await statuses()).toEqual(["critical"]);
+  const untilChecked = () => store.advance(5_000);
+  beforeEach(async () => {
+    await register();
+    await mark();
+  });
+
+  test("expires, and is draining when it comes back", async () => {
+    await store.advance(LONGER_THAN_TTL_MS);
+    expect(await listed()).toEqual([]);
+    await register();
+    expect(await statuses()).toEqual(["draining"]);
+  });
+
+  test("is renewed without a write", async () => {
+    await untilChecked();
+    const before = await listed();
+    await register();
+    expect(await listed()).toEqual(before);
+  });
+
+  test("stays draining if its status is changed", async () => {
+    await untilChecked();
+    await store.run(send("PATCH", "", { status: "warning" }));
+    expect(await listed()).toMatchObject([{ status: "draining", maintenance: { reported: "warning" } }]);
+  });
+
+  test("shows the result of its check when the maintenance ends, whatever status it has reported", async () => {
+    await untilChecked();
+    await store.run(send("PATCH", "", { status: "warning" }));
+    await unmark();
+    expect(await statuses()).toEqual(["critical"]);
+  });
 });
 
 test("a drain does not remove a marked instance that has restarted meanwhile", async () => {
@@ -68,14 +118,25 @@ test("a drain does not remove a marked instance that has restarted meanwhile", a
   expect(await statuses()).toEqual(["draining"]);
 });
 
-test("an unknown ID is refused, and an overwritten instance is reported and can be marked again", async () => {
-  expect(await mark()).toBe(404);
-  for (const expected of [[], ["overwritten"]]) {
-    await store.run(q.kv.put(KEY, JSON.stringify(INFO)));
-    expect(await states()).toEqual(expected);
+test("an unknown ID cannot be marked", async () => {
+  expect([await mark(), await states()]).toEqual([404, []]);
+});
+
+describe("an instance that is written as a plain key", () => {
+  const write = () => store.run(q.kv.put(KEY, JSON.stringify(INFO)));
+  beforeEach(async () => void (await write()));
+
+  test("can be marked", async () => {
+    expect([await mark(), await states()]).toEqual([204, ["applied"]]);
+  });
+
+  test("is reported as overwritten until it is marked again", async () => {
+    await mark();
+    await write();
+    expect(await states()).toEqual(["overwritten"]);
     await mark();
     expect(await states()).toEqual(["applied"]);
-  }
+  });
 });
 
 test("a registration notices that the mark was removed after it was read", async () => {
