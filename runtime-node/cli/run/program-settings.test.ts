@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { BinaryValue } from "../render/sources.ts";
 import { type Wanted, settingsFor } from "./program-settings.ts";
 
 function settings(config: Record<string, Record<string, unknown>>, wanted: Partial<Wanted> = {}) {
@@ -45,4 +47,15 @@ test.each([
 test("--override applies to the variable that it names, and never to one that loads code", () => {
   expect(() => settings({ app: { path: "x" } }, { overridden: ["PORT"] })).toThrow("--override PATH or --keep PATH");
   expect(() => settings({ app: { ld_preload: "x" } }, { overridden: ["LD_PRELOAD"] })).toThrow("makes programs run other code");
+});
+
+test("only a file can hold a zero byte, or a value that is not text", () => {
+  const config = { app: { zero: "\0", binary: new BinaryValue("\xff" as Bytes) } };
+  expect(settings(config, { fileKeys: ["zero", "binary"] }).files).toEqual({ ZERO_FILE: "\0", BINARY_FILE: Buffer.of(0xff) });
+  expect(settings(config, { fileKeys: ["zero"] }).variables).toEqual({});
+});
+
+test("the path of a file replaces an inherited variable even if that equals its content", () => {
+  const wanted = { fileKeys: ["cert"], environment: { CERT_FILE: "same" } };
+  expect(() => settings({ app: { cert: "same" } }, wanted)).toThrow("cert would replace the variable CERT_FILE");
 });
