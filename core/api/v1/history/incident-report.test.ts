@@ -88,7 +88,7 @@ test("a member that is connected but unresponsive does not count as reachable", 
 
 test("silence says nothing about a member that has reported its status, or that is not connected", () => {
   const polled = { askedMs: 9_050, nowMs: 10_050 };
-  const status = { ...STATUS, version: "1", freeBytes: null, slowestWriteMs: 0, aheadMs: 0 };
+  const status = { ...STATUS, version: "1", tookMs: 1, clockMs: 1, freeBytes: null, slowestWriteMs: 0, aheadMs: 0 };
   const reported = facts({ ...polled, facts: new Map([["3", status]]), links: [link("2"), { ...link("3"), heardAt: 9_000 }] });
   expect(incidentReport(reported).members[2]).toMatchObject({ reachable: true });
   const refused = facts({ ...polled, links: [link("2"), { ...link("3", "refused"), heardAt: 9_000 }] });
