@@ -11,6 +11,7 @@ import { linesOf } from "./lines.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import type { WatchCall, WatchForm } from "../wire/wire.ts";
 import { isOverloaded } from "./retry-policy.ts";
+import { SilenceTimer, type Wait } from "./silence-timer.ts";
 import type { StoreStatus } from "./store-status.ts";
 import { type WatchConnection, WatchPolicy, hasFailed } from "./watch-policy.ts";
 import { errTimedOut, withSubrequestLimit } from "./worker-limits.ts";
@@ -121,7 +122,8 @@ class ReconnectingWatch {
     const [preferred] = forms();
     const call = callFor(this.#nextRevision, form);
     this.#openedMs = this.#host.monotonicMs();
-    const inTime = <T>(work: Promise<T>): Promise<T> => this.#inTime(work, connection, call, scope);
+    const timer = new SilenceTimer(this.#host, scope.signal, (wait) => this.#timeOut(wait, connection, call, scope));
+    const inTime = <T>(work: Promise<T>): Promise<T> => timer.limit(work, this.#policy.timeoutMs(connection, call.silenceMs));
     const body = await inTime(open(endpoint, call, form, scope.signal));
     // The response may be the first to say that the store prefers a WebSocket.
     if (form === "stream" && forms()[0] !== preferred) return "upgrade";
@@ -165,28 +167,17 @@ class ReconnectingWatch {
     if (revision < known) throw errCompacted({ compactRevision: revision });
   }
 
-  /** Closes the connection if the work takes too long. If that may not be the store's fault, the next requests decide. */
-  async #inTime<T>(work: Promise<T>, connection: WatchConnection, call: WatchCall, scope: Scope): Promise<T> {
-    const timer = new AbortController();
+  /** Closes a silent connection. If that may not be the store's fault, the next requests decide. */
+  #timeOut({ beganMs, timeoutMs }: Wait, connection: WatchConnection, call: WatchCall, scope: Scope): void {
     const { status, endpoints } = this.#watched;
-    const beganMs = this.#host.monotonicMs();
-    const timeoutMs = this.#policy.timeoutMs(connection, call.silenceMs);
-    const expire = (): void => {
-      const mayBeIdle = connection.hasReceived && call.lacksHeartbeats === true;
-      this.#needsRead = connection.mayBeIdle = mayBeIdle;
-      const wasFrozen = this.#host.monotonicMs() - beganMs > timeoutMs + FROZEN_MS;
-      // The silence of one member says nothing about the others.
-      const dueMs = endpoints.count === 1 ? beganMs : Infinity;
-      if (!mayBeIdle && !wasFrozen) status.failed(errTimedOut(connection.endpoint.url), dueMs);
-      connection.hasTimedOut = true;
-      scope.close();
-    };
-    this.#host.sleep(timeoutMs, timer.signal).then(expire, () => {}); // rejects if the work was in time
-    try {
-      return await work;
-    } finally {
-      timer.abort();
-    }
+    const mayBeIdle = connection.hasReceived && call.lacksHeartbeats === true;
+    this.#needsRead = connection.mayBeIdle = mayBeIdle;
+    const wasFrozen = this.#host.monotonicMs() - beganMs > timeoutMs + FROZEN_MS;
+    // The silence of one member says nothing about the others.
+    const dueMs = endpoints.count === 1 ? beganMs : Infinity;
+    if (!mayBeIdle && !wasFrozen) status.failed(errTimedOut(connection.endpoint.url), dueMs);
+    connection.hasTimedOut = true;
+    scope.close();
   }
 
   /** Moves the watch back to the store's revision, if that has not reached the start yet. @returns whether it has */
