@@ -48,6 +48,26 @@ async function events(path: string, headers: Readonly<Record<string, string>> = 
 }
 
 describe("server-sent events", () => {
+  test("give each of several streams its own view of one revision", async () => {
+    await put("view/a", "old");
+    const queries = ["prefix=view/", "prefix=view/", "prefix=view/&prev", "key=view/a", "key=view/b", "prefix=view/"];
+    const streams = await Promise.all(queries.map((query) => events(`/v1/watch?${query}`)));
+    for (const stream of streams) await stream.next();
+    const nextOf = async (stream: (typeof streams)[number]): Promise<string> => {
+      const { id, data } = await stream.next();
+      return `${id}: ${data.events.map(({ key, kv, prev }) => `${key}=${kv?.value}${prev ? ` was ${prev.value}` : ""}`).join()}`;
+    };
+    const success = ["view/a", "view/b"].map((key) => ({ request_put: { key: btoa(key), value: btoa("new") } }));
+    await ask("POST", "/v3/kv/txn", { body: JSON.stringify({ success }) });
+    const later = await put("view/a", "é");
+    const [a, b] = ["view/a=new", "view/b=new"];
+    const views = [`${a},${b}`, `${a},${b}`, `${a} was old,${b}`, a, b, `${a},${b}`];
+    expect(await Promise.all(streams.map(nextOf))).toEqual(views.map((view) => `${later - 1}: ${view}`));
+    const laterViews = ["view/a=é", "view/a=é", "view/a=é was new", "view/a=é"];
+    expect(await Promise.all(streams.slice(0, 4).map(nextOf))).toEqual(laterViews.map((view) => `${later}: ${view}`));
+    for (const stream of streams) stream.close();
+  });
+
   test("report changes, and resume after Last-Event-ID without gaps or duplicates", async () => {
     const stream = await events("/v1/watch?prefix=sse/&prev");
     const open = await stream.next();

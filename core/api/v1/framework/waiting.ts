@@ -2,6 +2,7 @@
  * Waiting over HTTP: long polls, which return on a change or a timeout, and server-sent event streams, which `Last-Event-ID` resumes (HTML,
  * section 9.2).
  */
+import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../../http/exchange.ts";
@@ -9,7 +10,7 @@ import { SinkWriter } from "../../http/sink-writer.ts";
 import { Listing, isLarge, jsonSteps } from "./long-json.ts";
 import { problemOf } from "../../http/problem.ts";
 import type { V1Services } from "./services.ts";
-import { scheduleChunks } from "./scheduled-events.ts";
+import { scheduleChunks, scheduleEvent } from "./scheduled-events.ts";
 
 /** Interval of comments on an idle stream, so that proxies do not close it. */
 const PING_MS = 15_000;
@@ -81,6 +82,11 @@ export interface ServerEvent {
   readonly data: unknown;
   /** Overrides `isLarge(data)`, for data whose size it cannot see. */
   readonly isLarge?: boolean;
+  /**
+   * What a small event was made from, if other streams may get it too. Events with the same source and ID must be equal, because only
+   * the first is encoded.
+   */
+  source?: object | undefined;
 }
 
 /** The revision after which to resume a stream; undefined if the header is missing, or does not come from this API. */
@@ -133,6 +139,13 @@ async function send(
     if (!isBusy) sink.write(utf8Encode(heartbeat?.() ?? PING));
     ping();
   };
+  const writeShared = async (event: ServerEvent): Promise<void> => {
+    const bytes = await scheduleEvent(services.scheduler, () => encodeShared(event), lengthOf);
+    if (isOver) return;
+    isBusy = true;
+    await writer.write(bytes);
+    isBusy = false;
+  };
   const write = async (event: ServerEvent): Promise<void> => {
     const nextChunk = scheduleChunks(services, formatEvent(event), event.isLarge ?? isLarge(event.data));
     for (let isLast = false; !isLast && !writer.isClosed;) {
@@ -163,7 +176,7 @@ async function send(
     if (isOver) return;
     for await (const event of source(hungUp.signal)) {
       if (writer.isClosed || isOver) break;
-      await write(event);
+      await (event.source === undefined ? write(event) : writeShared(event));
     }
   } catch (error) {
     const known = isQuorateError(error) ? error : undefined;
@@ -175,10 +188,25 @@ async function send(
   }
 }
 
+/** A write wakes its watchers one after the other, so it is enough to keep one event. */
+let latestShared: (Pick<ServerEvent, "source" | "id"> & { readonly bytes: Bytes }) | undefined;
+
+function encodeShared(event: ServerEvent): Bytes {
+  const { source, id, data } = event;
+  const isSame = latestShared !== undefined && latestShared.source === source && latestShared.id === id;
+  if (!isSame) latestShared = { source, id, bytes: utf8Encode(`${headOf(event)}${JSON.stringify(data)}\n\n`) };
+  return latestShared!.bytes;
+}
+
+const lengthOf = ({ length }: Bytes): number => length;
+
+const headOf = ({ event, id }: ServerEvent): string =>
+  `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
+
 /** Nearly always a single chunk. The last chunk is the return value. */
-function* formatEvent({ event, id, data }: ServerEvent): Generator<string, string, void> {
-  let head = `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
-  for (const chunks = jsonSteps(data); ; head = "") {
+function* formatEvent(event: ServerEvent): Generator<string, string, void> {
+  let head = headOf(event);
+  for (const chunks = jsonSteps(event.data); ; head = "") {
     const { done, value } = chunks.next();
     if (done === true) return `${head}${value}\n\n`;
     yield head + value;

@@ -125,10 +125,11 @@ export async function* changesOf(
     let batches: AsyncIterator<WatchBatch> | undefined;
     try {
       batches = store.watch(requestOf(params, after + 1, signal))[Symbol.asyncIterator]();
-      for (let data = await nextChanges(batches); data !== undefined; data = await nextChanges(batches)) {
-        after = data.revision;
-        yield { event: "change", id: after, data };
-        data.events.drop();
+      for (let change = await nextChange(batches); change !== undefined; change = await nextChange(batches)) {
+        after = change.data.revision;
+        yield change;
+        change.data.events.drop();
+        change.source = undefined;
       }
     } catch (error) {
       if (!isQuorateError(error) || error.reason !== "compacted") throw error;
@@ -141,10 +142,17 @@ export async function* changesOf(
   }
 }
 
+interface ChangeEvent extends ServerEvent {
+  readonly data: ReturnType<typeof changesToJson>;
+}
+
 /** Not `for await`, which would retain each stream's last batch until its next one, for thousands of streams. */
-async function nextChanges(batches: AsyncIterator<WatchBatch>): Promise<ReturnType<typeof changesToJson> | undefined> {
+async function nextChange(batches: AsyncIterator<WatchBatch>): Promise<ChangeEvent | undefined> {
   const next = await batches.next();
-  return next.done === true ? undefined : changesToJson(next.value);
+  if (next.done === true) return undefined;
+  const data = changesToJson(next.value);
+  // The store gives watchers that get the same events the same list.
+  return { event: "change", id: data.revision, data, source: data.events.isShort ? next.value.events : undefined };
 }
 
 async function stream(call: WatchCall): Promise<ApiReply> {
