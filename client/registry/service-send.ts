@@ -1,5 +1,6 @@
 /** Sends a request to one instance of a service, once. */
 import type { ClientHost } from "../host.ts";
+import { eitherSignal } from "../transport/either-signal.ts";
 import { isRedirect } from "../transport/redirects.ts";
 import { sendOnce } from "../transport/send-once.ts";
 import { withSubrequestLimit } from "../transport/worker-limits.ts";
@@ -16,17 +17,18 @@ import { dropUnreadCopy, withLength } from "./upload-runtimes.ts";
 /** Returns the function that makes each attempt of a request. @param targets the instances to which a redirect may point */
 export function senderOf(host: ClientHost, request: PreparedRequest, options: SendOptions, targets: Targets): DeliveryOptions["send"] {
   const { headers } = request.init;
-  return async (target, signal) => {
+  return async (target, cancellation) => {
     const sentUrl = resolveUrl(target.url, request.url);
     const custom = options.custom ?? host.fetchFor?.(sentUrl);
     const isCustom = custom !== undefined;
     const fetchWith = (sent: Headers, dropsCopy: boolean): Response | Promise<Response> => {
-      const init = { ...request.init, headers: sent, ...streamedBody(request, dropsCopy), signal: signal ?? null };
+      const signal = eitherSignal(request.signal, cancellation) ?? null;
+      const init = { ...request.init, headers: sent, ...streamedBody(request, dropsCopy), signal };
       return sendOnce((once) => (custom ?? fetch)(sentUrl, once), init, { isCustom, needsLength: true });
     };
     const forward = async (gateway: GatewayOptions): Promise<Response> => {
       const route: Route = { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all };
-      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(request, route, gateway, signal);
+      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(request, route, gateway, cancellation);
       const sent = headersForFetch(headers, isCustom);
       // A custom function may clone the request, and read the copies one after the other.
       return publicResponseOfFetch(await fetchWith(sent, !isCustom), route, sent, isCustom);

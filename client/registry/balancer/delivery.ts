@@ -37,8 +37,8 @@ export interface DeliveryOptions {
   readonly maxAttempts?: number | undefined;
   /** The body, if it is streamed. */
   readonly upload?: Upload | undefined;
-  /** Sends the request once. */
-  readonly send: (target: Target, signal: AbortSignal | undefined) => Promise<Response>;
+  /** Sends the request once, until `cancellation` or the caller's signal fires. */
+  readonly send: (target: Target, cancellation: AbortSignal | undefined) => Promise<Response>;
   /** Is told how each attempt has ended. */
   readonly onResult?: (target: Target, result: AttemptResult) => void;
 }
@@ -162,13 +162,12 @@ export class Delivery {
     this.#sent++;
     const mayCompete = isRead && (!mayBeLast || this.#open.length > 0);
     const cancellation = mayCompete ? new AbortController() : undefined;
-    const ended = cancellation && signal ? AbortSignal.any([signal, cancellation.signal]) : (cancellation?.signal ?? signal);
-    this.#open.push({ target, sentMs: host.monotonicMs(), cancellation, outcome: this.#send(target, ended) });
+    this.#open.push({ target, sentMs: host.monotonicMs(), cancellation, outcome: this.#send(target, cancellation?.signal) });
     return true;
   }
 
-  async #send(target: Target, signal: AbortSignal | undefined): Promise<Outcome> {
-    const { host, balancer, send, isRead, upload, onResult } = this.#options;
+  async #send(target: Target, cancellation: AbortSignal | undefined): Promise<Outcome> {
+    const { host, balancer, send, isRead, signal, upload, onResult } = this.#options;
     const sentMs = host.monotonicMs();
     const end = upload ? beginUpload(host, balancer, target, upload) : balancer.begin(host, target, isRead, this.#isRetry);
     const record = (result: AttemptResult): void => {
@@ -176,7 +175,7 @@ export class Delivery {
       onResult?.(target, result);
     };
     try {
-      const response = await send(target, signal);
+      const response = await send(target, cancellation);
       record(isOriginUnreachable(response.status) ? "unreachable" : response.status);
       if (gatewayFailure(response.status, response.headers.get("server")) === undefined) return { kind: "answered", response };
       // No status makes a write safe to repeat: a handler that has run can pass on the response of its own upstream.
@@ -187,7 +186,8 @@ export class Delivery {
         record("abandoned");
         return { kind: "failed", error };
       }
-      record(signal?.aborted ? "abandoned" : resultOf(error, host.monotonicMs() - sentMs));
+      const isAbandoned = signal?.aborted || cancellation?.aborted;
+      record(isAbandoned ? "abandoned" : resultOf(error, host.monotonicMs() - sentMs));
       const hasWholeBody = upload?.isReplayable ?? true;
       return { kind: isRead || (neverSent(error) && hasWholeBody) ? "repeatable" : "failed", error };
     }

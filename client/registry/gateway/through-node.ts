@@ -22,10 +22,11 @@ export async function forwardThroughNode(
   request: PreparedRequest,
   route: Route,
   { compressed = false }: GatewayOptions,
-  signal: AbortSignal | undefined,
+  cancellation: AbortSignal | undefined,
 ): Promise<Response> {
   const { method = "GET" } = request.init;
-  const { message, body: received } = await exchange(new URL(route.sentUrl), { method, ...contentOf(request, compressed), signal });
+  const outgoing: Outgoing = { method, ...contentOf(request, compressed), signal: request.signal, cancellation };
+  const { message, body: received } = await exchange(new URL(route.sentUrl), outgoing);
   const { statusCode: status, statusMessage: statusText, rawHeaders } = message;
   try {
     const headers = new Headers();

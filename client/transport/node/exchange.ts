@@ -3,6 +3,7 @@
  * decompresses nothing, and never repeats or redirects a request. Its timeouts and errors are those of `fetch`: see never-sent.ts.
  */
 import { whenAborted } from "../../../core/recipes/when-aborted.ts";
+import { eitherSignal } from "../either-signal.ts";
 import { closeUnusedSince, hasKept, keepAfter, takeKept, untilPolled } from "./kept-connections.ts";
 import { type ClientRequest, type IncomingMessage, type Socket, builtIn } from "./modules.ts";
 import { newConnection } from "./new-connections.ts";
@@ -21,6 +22,8 @@ export interface Outgoing {
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | ReadableStream<Uint8Array> | undefined;
   readonly signal: AbortSignal | null | undefined;
+  /** Has the same effect as `signal`. Listening to both is much cheaper than combining them. */
+  readonly cancellation?: AbortSignal | undefined;
 }
 
 export interface Received {
@@ -31,11 +34,10 @@ export interface Received {
 /** Only for use if `mayBypassFetch`. @throws TypeError whose cause is the error of the connection; the signal's reason */
 export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> {
   const { origin } = url;
-  const signal = outgoing.signal ?? undefined;
   if (hasKept(origin) || unconfirmedWrites > 0) await untilPolled();
-  signal?.throwIfAborted();
+  throwIfAborted(outgoing);
   const kept = takeKept(origin);
-  const socket = kept ?? (await newConnection(origin, signal));
+  const socket = kept ?? (await newConnection(origin, eitherSignal(outgoing.signal ?? undefined, outgoing.cancellation)));
   const startMs = Date.now();
   try {
     return await exchangeOn(socket, url, outgoing);
@@ -46,11 +48,26 @@ export async function exchange(url: URL, outgoing: Outgoing): Promise<Received> 
   }
 }
 
+function throwIfAborted({ signal, cancellation }: Outgoing): void {
+  signal?.throwIfAborted();
+  cancellation?.throwIfAborted();
+}
+
+/** @returns a function that unsubscribes */
+function whenEitherAborted({ signal, cancellation }: Outgoing, listener: (reason: unknown) => void): () => void {
+  const unlinkSignal = whenAborted(signal ?? undefined, () => listener(signal!.reason));
+  const unlinkCancellation = whenAborted(cancellation, () => listener(cancellation!.reason));
+  return () => {
+    unlinkSignal();
+    unlinkCancellation();
+  };
+}
+
 /** Uses an open connection until the response has ended, and then keeps or closes it. */
 function exchangeOn(socket: Socket, url: URL, outgoing: Outgoing): Promise<Received> {
-  const { body, signal } = outgoing;
+  const { body } = outgoing;
   return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
+    throwIfAborted(outgoing);
     // On Node 24.3, a pooled HTTP parser retains the context in which it was last used.
     const request = outsideRequests(requestOn, socket, url, outgoing);
     let received: ReceivedBody | undefined;
@@ -65,7 +82,7 @@ function exchangeOn(socket: Socket, url: URL, outgoing: Outgoing): Promise<Recei
     };
     const fail = (cause: unknown): void => stop(new TypeError(received ? "terminated" : "fetch failed", { cause }));
     const timeOut = (): void => fail(errTimeout(`UND_ERR_${received ? "BODY" : "HEADERS"}_TIMEOUT`, `no data from ${url.host}`));
-    const unlink = whenAborted(signal ?? undefined, () => stop(signal!.reason));
+    const unlink = whenEitherAborted(outgoing, stop);
 
     socket.setTimeout(SILENCE_MS);
     socket.on("timeout", timeOut);

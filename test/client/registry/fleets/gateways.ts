@@ -2,6 +2,7 @@
 import { Balancer } from "../../../../client/registry/balancer/balancer.ts";
 import { Delivery, type DeliveryOptions } from "../../../../client/registry/balancer/delivery.ts";
 import { type Target, TargetGroup, targetsOf } from "../../../../client/registry/balancer/targets.ts";
+import { eitherSignal } from "../../../../client/transport/either-signal.ts";
 import { neverSent } from "../../../../client/transport/never-sent.ts";
 import type { Host } from "../../../../core/recipes/client-port.ts";
 import type { Instance } from "../../../../core/recipes/registry/services.ts";
@@ -53,7 +54,8 @@ export function balancerWith(maxAttempts: number | undefined): StartGateway {
     let balancer: Balancer;
     let known: readonly Instance[] | undefined;
     let count = 0;
-    return async ({ isWrite }, signal, send) => {
+    return async ({ isWrite }, signal, sendUntil) => {
+      const send: DeliveryOptions["send"] = (target, cancellation) => sendUntil(target, eitherSignal(signal, cancellation));
       if (count++ % fleet.requestsPerProcess === 0) balancer = new Balancer("api");
       const instances = list();
       if (instances !== known) balancer.keepOnly((known = instances));
