@@ -7,7 +7,7 @@
 import { errBadField } from "../core/errors.ts";
 import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import { type ObjectBinding, throughBinding } from "./transport/binding.ts";
-import { knownStore } from "./transport/known-stores.ts";
+import { type KnownStore, knownStore } from "./transport/known-stores.ts";
 import { log } from "./log.ts";
 import { type ClientHost, type Platform, platform } from "./host.ts";
 import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
@@ -16,9 +16,9 @@ import { markDynamic, stopPrerendering } from "./prerendering.ts";
 import { storeFetch } from "./transport/node/store-fetch.ts";
 import { hasWebSocket } from "./transport/node/untouched-fetch.ts";
 import { processBatches } from "./transport/process-batches.ts";
-import { hostDefer } from "./transport/request-context.ts";
+import { type Defer, hostDefer } from "./transport/request-context.ts";
 import { socketBody } from "./transport/socket-body.ts";
-import { storeClock } from "./transport/store-clock.ts";
+import { type StoreClock, storeClock } from "./transport/store-clock.ts";
 import { explainLateRenewal } from "./transport/worker-limits.ts";
 import { Txn } from "./keys/txn.ts";
 import { type Codec, text } from "./keys/values.ts";
@@ -107,15 +107,67 @@ export function openStore(
   given: OpenOptions,
   openSocket: HttpStoreOptions["socketBody"] = socketBody,
 ): { readonly store: HttpStore; readonly host: Host } {
-  const bound = given.binding && throughBinding(given.binding, given);
-  const url = bound?.url ?? given.url;
-  const { endpoints = url === undefined ? [] : [url], waitUntil, platform: place = platform } = given;
-  const clock = storeClock(
-    () => place.monotonicMs(),
-    () => place.wallMs(),
-  );
+  const { url, ...transport } = transportOf(given, openSocket);
+  const { endpoints = url === undefined ? [] : [url], platform: place = platform } = given;
+  const monotonicMs = (): number => place.monotonicMs();
+  const clock = storeClock(monotonicMs, () => place.wallMs());
   const known = knownStore(place, endpoints, given.binding ?? given.fetch ?? place);
-  const host: ClientHost = {
+  const host = hostOf(place, clock, known, given);
+  const defer = deferForBatches(given);
+  const store = httpStore({
+    batches: defer && processBatches(given.fetch ?? place, defer, monotonicMs),
+    wire: given.wire ?? v1Wire(),
+    known,
+    host,
+    clock,
+    token: given.token,
+    retry: given.retry,
+    queueOwner: queueOwnerOf(given),
+    origin: [place, given.binding, given.jurisdiction, url, ...endpoints],
+    givenFetch: given.fetch,
+    ...transport,
+  });
+  return { store, host };
+}
+
+interface Transport extends Pick<HttpStoreOptions, "fetch" | "hasCustomFetch" | "socketBody" | "hibernates"> {
+  readonly url: string | undefined;
+}
+
+/** How requests reach the store: through a binding, with a custom `fetch`, or in the default way. */
+function transportOf(given: OpenOptions, openSocket: HttpStoreOptions["socketBody"]): Transport {
+  if (given.binding) {
+    const bound = throughBinding(given.binding, given);
+    return { url: bound.url, fetch: bound.fetch, hasCustomFetch: true, socketBody: bound.openSocket, hibernates: true };
+  }
+  // A custom `fetch` must get all requests, so WebSockets are not used with it.
+  if (given.fetch) return { url: given.url, fetch: given.fetch, hasCustomFetch: true };
+  return {
+    url: given.url,
+    // Another wire may need all of `Headers`. Wrapped, because some hosts refuse to call `fetch` as a method of another object.
+    fetch: given.wire ? (input, init) => fetch(input, init) : storeFetch,
+    hasCustomFetch: false,
+    socketBody: hasWebSocket() ? openSocket : undefined,
+  };
+}
+
+/** Schedules the sending of a batch. undefined: each call is sent by itself. */
+function deferForBatches(given: OpenOptions): Defer | undefined {
+  if (given.platform) return given.platform.defer;
+  // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
+  return given.fetch || given.binding ? undefined : hostDefer();
+}
+
+/** Clients with the same owner share the limit on concurrent calls. */
+function queueOwnerOf(given: OpenOptions): object {
+  if (given.platform) return given.platform;
+  // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
+  if (typeof given.token === "function") return given.token;
+  return given.fetch ?? given.binding ?? platform;
+}
+
+function hostOf(place: Platform, clock: StoreClock, known: KnownStore, { waitUntil }: OpenOptions): ClientHost {
+  return {
     monotonicMs: () => place.monotonicMs(),
     wallMs: () => place.wallMs(),
     clockMs: () => clock.nowMs(),
@@ -133,26 +185,4 @@ export function openStore(
     carriesOn: waitUntil !== undefined,
     endsWork: true,
   };
-  // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
-  const defer = given.platform ? given.platform.defer : given.fetch || bound ? undefined : hostDefer();
-  const store = httpStore({
-    batches: defer && processBatches(given.fetch ?? place, defer, () => place.monotonicMs()),
-    wire: given.wire ?? v1Wire(),
-    known,
-    // Another wire may need all of `Headers`. Wrapped, because some hosts refuse to call `fetch` as a method of another object.
-    fetch: bound?.fetch ?? given.fetch ?? (given.wire ? (input, init) => fetch(input, init) : storeFetch),
-    hasCustomFetch: Boolean(bound ?? given.fetch),
-    // A custom `fetch` must get all requests, so WebSockets are not used with it.
-    socketBody: bound?.openSocket ?? (given.fetch === undefined && hasWebSocket() ? openSocket : undefined),
-    hibernates: bound && true,
-    host,
-    clock,
-    token: given.token,
-    retry: given.retry,
-    // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
-    queueOwner: given.platform ?? (typeof given.token === "function" ? given.token : (given.fetch ?? given.binding ?? platform)),
-    origin: [place, given.binding, given.jurisdiction, url, ...endpoints],
-    givenFetch: given.fetch,
-  });
-  return { store, host };
 }
