@@ -1,8 +1,14 @@
-/** Sends the attempts of one call. retry-policy.ts decides whether there is another. */
+/**
+ * Sends the attempts of one call. retry-policy.ts decides whether there is another. An attempt ends in one of three ways:
+ * - A result ends the call.
+ * - A refusal ends it too, unless a new token may help.
+ * - A transient failure leads to the next endpoint, with a backoff once all have been tried. If the failed attempt may have taken effect,
+ *   the call is sent again only if that is safe.
+ */
 import { type QuorateError, errConnectionLost, isQuorateError, isReason } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isOutOfSubrequests, isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
-import { isTimeout, openScope } from "../../core/recipes/scope.ts";
+import { type Scope, isTimeout, openScope } from "../../core/recipes/scope.ts";
 import type { Call } from "../wire/wire.ts";
 import { HEARTBEAT_OVERDUE_MS } from "./early-headers.ts";
 import type { Endpoint } from "./endpoints.ts";
@@ -11,13 +17,15 @@ import { type KnownStore, isBalanced } from "./known-stores.ts";
 import { resumedCall } from "./resumed-call.ts";
 import {
   type CallLimits,
+  type Failure,
+  type RepeatSafety,
   type RetryOptions,
   attemptTimeoutMs,
   countsAsAttempt,
   coversEarlierAttempts,
   endsWait,
   limitsOf,
-  mayRepeat,
+  repeatSafety,
   shouldRetry,
 } from "./retry-policy.ts";
 import type { TokenSource } from "./token-source.ts";
@@ -65,11 +73,11 @@ export class RetriedCall<T> {
   readonly #startedMs: number;
   readonly #limits: CallLimits;
   #attemptsUsed = 0;
-  /** A later refusal does not show that this attempt had no effect. */
-  #unknown: QuorateError | undefined;
-  #mayHaveArrived = false;
-  #renewedMs: number | undefined;
-  #timedOutMs = -Infinity;
+  /** The error of an attempt that may have taken effect. It stays, because a later refusal does not show that the attempt had none. */
+  #unknownOutcome: QuorateError | undefined;
+  /** When the token was last replaced, unless an attempt has failed since. */
+  #tokenRenewedMs: number | undefined;
+  #lastTimeoutMs = -Infinity;
 
   /** @param stalledMs see `limitsOf` */
   constructor(sender: Sender, call: Call<T>, signal: AbortSignal | undefined, stalledMs = 0) {
@@ -85,6 +93,7 @@ export class RetriedCall<T> {
     const { host, known, tokens, health } = this.#sender;
     const tried = new Set<Endpoint>();
     let backoffMs = BACKOFF_MS;
+    let mayHaveArrived = false;
     health?.recheck();
     for (let call = this.#call; ; call = resumedCall(this.#call, host.monotonicMs() - this.#startedMs)) {
       const attempt = {
@@ -97,68 +106,48 @@ export class RetriedCall<T> {
         return await this.#attempt(attempt, call);
       } catch (error) {
         if (this.#signal?.aborted || !isQuorateError(error)) throw error;
-        this.#mayHaveArrived ||= !isReason(error, "unreachable");
+        mayHaveArrived ||= !isReason(error, "unreachable");
         if (!isTransient(error)) {
-          this.#handleRefusal(attempt, error);
-          continue;
+          if (this.#renewToken(attempt, error)) continue;
+          throw this.#endWithRefusal(attempt, error);
         }
-        this.#handleFailure(attempt, error);
+        this.#reportFailure(attempt, error);
+        this.#throwIfLast(this.#recordFailure(error));
       }
       tried.add(attempt.endpoint);
       if (tried.size < known.endpoints.count) continue;
       tried.clear();
       await host.sleep(jittered(host, backoffMs), this.#signal);
       backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX);
-      if (!this.#mayHaveArrived) this.#call.onDequeue?.(); // so far, it has only waited in the client
+      if (!mayHaveArrived) this.#call.onDequeue?.(); // so far, it has only waited in the client
     }
   }
 
-  /** undefined until the store has said so. */
-  get #mayRepeat(): boolean | undefined {
-    return mayRepeat(this.#call, this.#sender.known);
+  /** It can change with each response. */
+  get #repeatSafety(): RepeatSafety {
+    return repeatSafety(this.#call, this.#sender.known);
   }
 
-  async #attempt({ endpoint, token, sentMs, waitMs }: Attempt, call: Call<T>): Promise<T> {
-    const { host, known, health, probe, exchange } = this.#sender;
-    const signal = this.#signal;
-    const scope = openScope(host, [signal], attemptTimeoutMs(this.#limits, sentMs) + waitMs);
-    const abandon = (): void => {
-      if (this.#mayRepeat && this.#attemptsUsed + 1 < this.#limits.attempts) scope.close();
-    };
-    // Behind a load balancer, a probe may reach another member, so only heartbeats show that this one is still there.
-    const needsHeartbeats = waitMs > 0 && known.sendsHeartbeats === true && isBalanced(known);
-    const heartbeat: Heartbeat = { atMs: needsHeartbeats ? sentMs : -Infinity };
-    const onHeartbeat = (): void => {
-      heartbeat.atMs = host.monotonicMs();
-      known.sendsHeartbeats = true;
-    };
-    const onSilence = (): void => {
-      known.sendsHeartbeats = false; // the member may be from an older release
-      abandon();
-    };
-    // All three reject when the attempt is over.
-    if (needsHeartbeats)
-      untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS + this.#limits.attemptMs, scope.signal).then(onSilence, () => {});
-    if (health) health.untilUnresponsive(endpoint, call, heartbeat, scope.signal).then(abandon, () => {});
-    else if (waitMs > this.#limits.attemptMs) probeWhileWaiting(host, known, probe, heartbeat, scope.signal).catch(() => {});
+  async #attempt(attempt: Attempt, call: Call<T>): Promise<T> {
+    const { endpoint, token, sentMs, waitMs } = attempt;
+    const { host, known, probe, exchange } = this.#sender;
+    const scope = openScope(host, [this.#signal], attemptTimeoutMs(this.#limits, sentMs) + waitMs);
+    const onHeartbeat = this.#monitorEndpoint(attempt, call, scope);
     try {
-      if (this.#unknown && this.#mayRepeat === undefined) {
-        await probe(endpoint, scope.signal);
-        known.hasFailover ??= false;
+      if (this.#unknownOutcome) {
+        if (this.#repeatSafety === "undetermined") {
+          await probe(endpoint, scope.signal);
+          known.hasFailover ??= false;
+        }
+        if (this.#repeatSafety !== "safe") throw this.#unknownOutcome;
       }
-      if (this.#unknown && !this.#mayRepeat) throw this.#unknown;
       const result = await exchange(endpoint, call, token, scope.signal, onHeartbeat);
       if (waitMs === 0) known.endpoints.responded(endpoint, host.monotonicMs() - sentMs);
       known.hasAnswered = this.hasResponse = true;
       known.status.responded(sentMs);
       return result;
     } catch (error) {
-      if (signal?.aborted) {
-        health?.cancelled(endpoint, call);
-        const isOverdue = isTimeout(signal.reason) && host.monotonicMs() > sentMs + waitMs;
-        if (isOverdue) known.status.failed(known.status.failure ?? errTimedOut(endpoint.url), sentMs + waitMs);
-        signal.throwIfAborted();
-      }
+      this.#throwIfCancelled(attempt, call);
       if (isPrerenderInterrupt(error)) throw error;
       if (scope.signal.aborted) throw errTimedOut(endpoint.url);
       throw isQuorateError(error) ? error : errConnectionLost(endpoint.url, error);
@@ -167,48 +156,100 @@ export class RetriedCall<T> {
     }
   }
 
-  /** @throws the error, unless a new token may help */
-  #handleRefusal({ token, sentMs }: Attempt, error: QuorateError): void {
-    const nowMs = this.#sender.host.monotonicMs();
-    const mayHaveExpired = this.#renewedMs === undefined || (nowMs - this.#renewedMs >= TOKEN_AGE_MS && nowMs < this.#limits.waitUntilMs);
-    if (mayHaveExpired && this.#sender.tokens.renews(error, token)) {
-      this.#renewedMs = nowMs;
-      return;
-    }
-    this.hasResponse = !isOutOfSubrequests(error);
-    if (this.hasResponse) this.#sender.known.status.responded(sentMs);
-    const { method, headers } = this.#call;
-    const mayHaveWritten = this.#unknown && method !== "GET" && !coversEarlierAttempts(error, headers?.["idempotency-key"]);
-    throw mayHaveWritten ? withUnknownOutcome(error) : error;
+  /** Ends an attempt early if its endpoint stops responding, and another attempt can follow. @returns what to call for each heartbeat */
+  #monitorEndpoint({ endpoint, sentMs, waitMs }: Attempt, call: Call<T>, scope: Scope): () => void {
+    const { host, known, health, probe } = this.#sender;
+    const { attempts, attemptMs } = this.#limits;
+    const abandon = (): void => {
+      const hasAttemptLeft = this.#attemptsUsed + 1 < attempts;
+      if (hasAttemptLeft && this.#repeatSafety === "safe") scope.close();
+    };
+    const onSilence = (): void => {
+      known.sendsHeartbeats = false; // the member may be from an older release
+      abandon();
+    };
+    // Behind a load balancer, a probe may reach another member, so only heartbeats show that this one is still there.
+    const needsHeartbeats = waitMs > 0 && known.sendsHeartbeats === true && isBalanced(known);
+    const heartbeat: Heartbeat = { atMs: needsHeartbeats ? sentMs : -Infinity };
+    // All three reject when the attempt is over.
+    if (needsHeartbeats) untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS + attemptMs, scope.signal).then(onSilence, () => {});
+    if (health) health.untilUnresponsive(endpoint, call, heartbeat, scope.signal).then(abandon, () => {});
+    else if (waitMs > attemptMs) probeWhileWaiting(host, known, probe, heartbeat, scope.signal).catch(() => {});
+    return () => {
+      heartbeat.atMs = host.monotonicMs();
+      known.sendsHeartbeats = true;
+    };
   }
 
-  /** Records a transient error. @throws if there is no further attempt */
-  #handleFailure({ endpoint, sentMs, waitMs }: Attempt, error: QuorateError): void {
+  /** A caller's own timeout counts against the store if the response was due. @throws the signal's reason */
+  #throwIfCancelled({ endpoint, sentMs, waitMs }: Attempt, call: Call<T>): void {
+    const signal = this.#signal;
+    if (!signal?.aborted) return;
     const { host, known, health } = this.#sender;
-    const nowMs = host.monotonicMs();
+    health?.cancelled(endpoint, call);
+    const isOverdue = isTimeout(signal.reason) && host.monotonicMs() > sentMs + waitMs;
+    if (isOverdue) known.status.failed(known.status.failure ?? errTimedOut(endpoint.url), sentMs + waitMs);
+    signal.throwIfAborted();
+  }
+
+  /** @returns whether the refusal concerns the token, and the next attempt gets a new one */
+  #renewToken({ token }: Attempt, refusal: QuorateError): boolean {
+    const nowMs = this.#sender.host.monotonicMs();
+    const renewedMs = this.#tokenRenewedMs;
+    const mayHaveExpired = renewedMs === undefined || (nowMs - renewedMs >= TOKEN_AGE_MS && nowMs < this.#limits.waitUntilMs);
+    const isRenewed = mayHaveExpired && this.#sender.tokens.renews(refusal, token);
+    if (isRenewed) this.#tokenRenewedMs = nowMs;
+    return isRenewed;
+  }
+
+  /** Records that the store has responded. @returns the error of the call */
+  #endWithRefusal({ sentMs }: Attempt, refusal: QuorateError): QuorateError {
+    this.hasResponse = !isOutOfSubrequests(refusal);
+    if (this.hasResponse) this.#sender.known.status.responded(sentMs);
+    const { method, headers } = this.#call;
+    const mayHaveWritten = this.#unknownOutcome && method !== "GET" && !coversEarlierAttempts(refusal, headers?.["idempotency-key"]);
+    return mayHaveWritten ? withUnknownOutcome(refusal) : refusal;
+  }
+
+  /** Adds a transient failure to what all calls know about the store. */
+  #reportFailure({ endpoint, sentMs, waitMs }: Attempt, error: QuorateError): void {
+    const { host, known, health } = this.#sender;
+    const wasSlow = host.monotonicMs() - sentMs >= OVERDUE_MS;
     known.isHosted ||= error.reason === "unavailable"; // from a Worker whose object has not responded
     known.status.failed(error, sentMs + waitMs);
     known.endpoints.failed(endpoint);
     // The next call must not risk another slow failure.
-    if (health && nowMs - sentMs >= OVERDUE_MS) known.endpoints.suspend(endpoint);
-    this.#renewedMs = undefined;
+    if (health && wasSlow) known.endpoints.suspend(endpoint);
+  }
+
+  /** Adds a transient failure to the state of this call. */
+  #recordFailure(error: QuorateError): Failure {
+    const { host, known } = this.#sender;
+    const nowMs = host.monotonicMs();
+    this.#tokenRenewedMs = undefined;
     if (isUnknown(error)) {
-      // The failure of a probe says nothing about the write.
-      if (!this.#unknown || this.#mayRepeat) this.#unknown = error;
+      // Then only a probe was sent, whose failure says nothing about the write.
+      const wasNotRepeated = this.#unknownOutcome && this.#repeatSafety !== "safe";
+      if (!wasNotRepeated) this.#unknownOutcome = error;
       this.#call.onUnknown?.();
     }
-    if (isReason(error, "timeout")) this.#timedOutMs = nowMs;
+    if (isReason(error, "timeout")) this.#lastTimeoutMs = nowMs;
+    const failure = { error, nowMs, hasAnswered: known.hasAnswered, isBalanced: isBalanced(known), timedOutMs: this.#lastTimeoutMs };
+    if (countsAsAttempt(failure, this.#limits)) this.#attemptsUsed++;
+    return failure;
+  }
+
+  /** @throws the error of the call, if no attempt may follow this failure */
+  #throwIfLast(failure: Failure): void {
     const limits = this.#limits;
-    const failure = { error, nowMs, hasAnswered: known.hasAnswered, isBalanced: isBalanced(known), timedOutMs: this.#timedOutMs };
-    if (countsAsAttempt(failure, limits)) this.#attemptsUsed++;
     const isWithinLimits = shouldRetry(failure, limits, this.#attemptsUsed);
-    const isSafe = !this.#unknown || this.#mayRepeat !== false;
-    if (isWithinLimits && isSafe) return;
-    const last = this.#unknown ?? error;
+    const mayWriteTwice = this.#unknownOutcome && this.#repeatSafety === "unsafe";
+    if (isWithinLimits && !mayWriteTwice) return;
+    const error = this.#unknownOutcome ?? failure.error;
     const sent = isWithinLimits ? Math.max(1, this.#attemptsUsed) : limits.attempts;
     // The next request of a wait has a new ID, so the store would not recognize it as a repeat.
-    const mustNotContinue = this.#unknown !== undefined && !this.#call.repeatable;
-    requestsFor.set(last, { sent, max: limits.attempts, endsWait: mustNotContinue || endsWait(failure, limits) });
-    throw last;
+    const mustNotContinue = this.#unknownOutcome !== undefined && !this.#call.repeatable;
+    requestsFor.set(error, { sent, max: limits.attempts, endsWait: mustNotContinue || endsWait(failure, limits) });
+    throw error;
   }
 }

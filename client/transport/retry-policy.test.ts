@@ -2,7 +2,16 @@ import { expect, test } from "vitest";
 import { QuorateError, errNoLeader, errTimeout, errUnreachable } from "../../core/errors.ts";
 import { platform } from "../host.ts";
 import { type KnownStore, knownStore } from "./known-stores.ts";
-import { type CallLimits, type Failure, countsAsAttempt, endsWait, limitsOf, mayRepeat, shouldRetry } from "./retry-policy.ts";
+import {
+  type CallLimits,
+  type Failure,
+  type RepeatSafety,
+  countsAsAttempt,
+  endsWait,
+  limitsOf,
+  repeatSafety,
+  shouldRetry,
+} from "./retry-policy.ts";
 import { TOKEN_SOURCE } from "./token-source.ts";
 
 const url = "http://store.test";
@@ -55,15 +64,15 @@ test.each<[string, Partial<Failure>, Partial<CallLimits>, used: number, retries:
   expect(shouldRetry({ ...REFUSED, ...failure }, { ...LIMITS, ...limits }, used)).toBe(retries);
 });
 
-test.each<[string, Partial<KnownStore>, boolean | undefined]>([
-  ["a store that has not responded", {}, undefined],
-  ["a single server of an earlier release", { hasFailover: false }, false],
-  ["a single server that keeps its records", { hasFailover: false, recognizesRepeats: true }, true],
-  ["a cluster behind one address", { hasFailover: true }, true],
-  ["several addresses", newStore([url, "http://other.test"]), true],
-  ["a Durable Object", { isHosted: true }, true],
+test.each<[string, Partial<KnownStore>, RepeatSafety]>([
+  ["a store that has not responded", {}, "undetermined"],
+  ["a single server of an earlier release", { hasFailover: false }, "unsafe"],
+  ["a single server that keeps its records", { hasFailover: false, recognizesRepeats: true }, "safe"],
+  ["a cluster behind one address", { hasFailover: true }, "safe"],
+  ["several addresses", newStore([url, "http://other.test"]), "safe"],
+  ["a Durable Object", { isHosted: true }, "safe"],
 ])("whether a write may be repeated at %s", (_, facts, withId) => {
   const known = { ...newStore(), ...facts };
-  expect(mayRepeat({ repeatable: false, headers: { "idempotency-key": "id" } }, known)).toBe(withId);
-  expect(mayRepeat({ repeatable: false }, known)).toBe(false);
+  expect(repeatSafety({ repeatable: false, headers: { "idempotency-key": "id" } }, known)).toBe(withId);
+  expect(repeatSafety({ repeatable: false }, known)).toBe("unsafe");
 });

@@ -90,15 +90,16 @@ export function attemptTimeoutMs({ attemptMs, isShortened, untilMs }: CallLimits
   return Math.min(attemptMs, Math.max(LAST_ATTEMPT_MS, Math.ceil(untilMs - nowMs)));
 }
 
-/**
- * Whether a call may be sent again after an unknown outcome: it is idempotent, or the store recognizes its request ID, also at another
- * member or after a restart.
- * @returns undefined if the store has not said yet whether it does
- */
-export function mayRepeat({ repeatable, headers }: Pick<Call<unknown>, "repeatable" | "headers">, known: KnownStore): boolean | undefined {
-  if (repeatable) return true;
-  if (headers?.["idempotency-key"] === undefined) return false;
-  return known.endpoints.count > 1 || known.isHosted || known.recognizesRepeats === true || known.hasFailover;
+/** Whether a call may be sent again after an unknown outcome. `undetermined`: the store has not said yet whether it recognizes repeats. */
+export type RepeatSafety = "safe" | "unsafe" | "undetermined";
+
+/** A repeat is safe if the call is idempotent, or if the store recognizes its request ID, also at another member or after a restart. */
+export function repeatSafety({ repeatable, headers }: Pick<Call<unknown>, "repeatable" | "headers">, known: KnownStore): RepeatSafety {
+  if (repeatable) return "safe";
+  if (headers?.["idempotency-key"] === undefined) return "unsafe";
+  const isCluster = known.endpoints.count > 1 || known.hasFailover;
+  if (isCluster || known.isHosted || known.recognizesRepeats) return "safe";
+  return known.hasFailover === undefined ? "undetermined" : "unsafe";
 }
 
 /** A member that restarts does not respond, whereas a wrong path gets a status. */

@@ -18,7 +18,7 @@ export function alwaysRetried(host: Pick<Host, "randomBytes">, idempotencyKey?: 
 
 /**
  * For a write that is retried only if the store recognizes the repeat. It always does with the caller's key. For a request ID, see
- * `mayRepeat` in transport/retry-policy.ts.
+ * `repeatSafety` in transport/retry-policy.ts.
  * @throws QuorateError `badField`
  */
 export function retriedIfRecognized(host: Pick<Host, "randomBytes">, idempotencyKey?: string): RequestIdentity {
