@@ -75,7 +75,8 @@ export { Session, type SessionJson, type SessionOptions } from "../core/recipes/
 export { Hold, type HoldJson } from "../core/recipes/session/hold.ts";
 export { resumeHold } from "./session/hold.ts";
 export type { AcquireOptions, WaitOptions } from "../core/recipes/locks/acquisition.ts";
-export { type LockWork, acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./locks/lock.ts";
+export type { LockWork } from "./locks/lock-overloads.ts";
+export { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./locks/lock.ts";
 export {
   type LockEntry,
   type LockOptions,

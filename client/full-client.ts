@@ -22,20 +22,9 @@ import { type JoinOptions, Membership } from "./registry/membership.ts";
 import type { Hold, HoldJson } from "../core/recipes/session/hold.ts";
 import { resumeHold } from "./session/hold.ts";
 import { Limiter, type LimiterOptions } from "./counters/limiter.ts";
-import {
-  type LockWork,
-  type MeantFirst,
-  type MeantLockOptions,
-  type MeantRest,
-  acquireLock,
-  breakLock,
-  queueForLock,
-  releaseLock,
-  resumeLock,
-  tryLock,
-  withLock,
-} from "./locks/lock.ts";
+import { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./locks/lock.ts";
 import type { LockHold } from "./locks/lock-hold.ts";
+import type { InferredLockOptions, LockWork, OptionsOrWork, WorkOrOptions } from "./locks/lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./locks/lock-reads.ts";
 import { acquireLocks } from "./locks/locks.ts";
 import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
@@ -127,7 +116,7 @@ export class FullClient extends Client {
   /** Waits for a lock and acquires it. See `acquireLock`. */
   lock(name: string, options?: LockOptions): Promise<Hold>;
   /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
-  lock<Given, const Read extends LockRead>(name: string, options?: MeantLockOptions<Given, Read>): Promise<Hold>;
+  lock<Given, const Read extends LockRead>(name: string, options?: InferredLockOptions<Given, Read>): Promise<Hold>;
   lock(name: string, options?: LockOptions): Promise<Hold> {
     return acquireLock(this, name, options);
   }
@@ -137,7 +126,7 @@ export class FullClient extends Client {
   /** Acquires a lock without waiting. Returns null if it is held or has waiters. */
   tryLock(name: string, options?: LockOptions): Promise<Hold | null>;
   /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
-  tryLock<Given, const Read extends LockRead>(name: string, options?: MeantLockOptions<Given, Read>): Promise<Hold | null>;
+  tryLock<Given, const Read extends LockRead>(name: string, options?: InferredLockOptions<Given, Read>): Promise<Hold | null>;
   tryLock(name: string, options?: LockOptions): Promise<Hold | null> {
     return tryLock(this, name, options);
   }
@@ -172,8 +161,8 @@ export class FullClient extends Client {
   /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
   withLock<Given, T, const Read extends LockRead>(
     name: string,
-    first: MeantFirst<Given, T, Read>,
-    ...rest: MeantRest<Given, T, Read>
+    first: OptionsOrWork<Given, T, Read>,
+    ...rest: WorkOrOptions<Given, T, Read>
   ): Promise<T>;
   withLock<T>(name: string, ...rest: unknown[]): Promise<T> {
     return withLock(this, name, ...(rest as [LockOptions, LockWork<T, []>])); // it accepts both orders

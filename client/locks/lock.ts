@@ -1,96 +1,23 @@
 /** Locks, each acquired and released with one request. See core/recipes/locks/lock.ts. */
 import { errBadField } from "../../core/errors.ts";
-import { CLEAN_UP, cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { Hold, whileHeld } from "../../core/recipes/session/hold.ts";
-import { type LockEntry, type LockOptions, type LockTicket, breakLock as breakHere } from "../../core/recipes/locks/lock.ts";
-import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
-import { lastSeen, undoUnrenewed } from "../../core/recipes/session/undo.ts";
-import { randomLease } from "../../core/recipes/session/session.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
-import type { LeaseId } from "../../core/store/command.ts";
+import { type LockEntry, type LockOptions, type LockTicket, breakLock as breakInClient } from "../../core/recipes/locks/lock.ts";
+import { type Hold, whileHeld } from "../../core/recipes/session/hold.ts";
+import { randomLease } from "../../core/recipes/session/session.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
-import type { GivenAs, IfGiven, PlainOptions } from "../overloads.ts";
+import type { LeaseId } from "../../core/store/command.ts";
+import { operationStore, runOperation } from "../operations/operation.ts";
 import * as local from "../operations/recipes-here.ts";
-import { warnOnce } from "../warnings.ts";
-import { runOperation, operationStore, withWaitTimeout } from "../operations/operation.ts";
-import { parseResponse, callOf, pathWith, unless } from "../wire/calls.ts";
-import { LockHold } from "./lock-hold.ts";
-import { type LockRead, type LockReadOptions, LockReader, type LockValues, strictValues } from "./lock-reads.ts";
-import { alwaysRetried } from "../wire/request-id.ts";
-import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
-
-function resourceOf(name: string, { owner }: LockOptions = {}): Resource<Hold> {
-  return {
-    what: `the lock ${JSON.stringify(name)}`,
-    prefix: prefixOf("locks", name),
-    at: `/v1/locks/${segmentOf(name)}`,
-    query: { owner },
-    held: (context, entry) => new Hold(context, entry),
-  };
-}
-
-/** What `withLock` runs while it holds the lock. */
-export type LockWork<T, Read extends LockRead> = (
-  hold: LockHold<LockValues<Read>>,
-  grant: { readonly values: LockValues<Read> },
-) => Promise<T>;
-
-/** The options of the overload of `acquireLock` or `tryLock` that a call has meant. */
-export type MeantLockOptions<Given, Read extends LockRead> = GivenAs<Given, { read: unknown }, LockReadOptions<Read>, LockOptions>;
-
-/** The parameter after the name, in the overload of `withLock` that a call has meant. */
-export type MeantFirst<Given, T, Read extends LockRead> = GivenAs<
-  Given,
-  PlainOptions,
-  Partial<LockReadOptions<Read>>,
-  (hold: LockHold) => Promise<T>
->;
-
-/** The parameters after `MeantFirst`. */
-export type MeantRest<Given, T, Read extends LockRead> = IfGiven<
-  Given,
-  PlainOptions,
-  [work: LockWork<T, Read>],
-  [options?: LockOptions | undefined]
->;
-
-type AnyLockOptions = Partial<LockReadOptions<LockRead>>;
-
-/** Acquires a lock, and adds the values of `options.read` to its hold. If they cannot be read or decoded, the lock is released. */
-function acquireAndRead(
-  context: RecipeContext,
-  name: string,
-  options: AnyLockOptions,
-  acquire: (options: LockOptions, reader: LockReader | undefined) => Promise<Hold | null>,
-): Promise<Hold | null> {
-  return acquireSeparately(context, "locks", name, options, async (own) => {
-    const reader = own.read === undefined ? undefined : new LockReader(context, own.read, own);
-    if (reader) await reader.checkPermission();
-    const seenBefore = lastSeen(context);
-    const hold = await acquire(own, reader);
-    if (hold === null) return null;
-    try {
-      return new LockHold(context, hold, strictValues(reader ? await reader.values(hold) : {}));
-    } catch (error) {
-      await undoHold(context, hold, seenBefore);
-      throw error;
-    }
-  });
-}
-
-/** Releases the hold of a call that fails, unless it is older than the call, which has then only found it by its lease. */
-async function undoHold(context: RecipeContext, hold: Hold, seenBefore: number): Promise<void> {
-  const { session, ownSession, created } = hold.entry;
-  if (created <= seenBefore) {
-    hold.handOver();
-    if (ownSession) session.detach();
-  } else if (ownSession && !session.mayBeShared) {
-    session.detach();
-    await undoUnrenewed(context, session.ttlSeconds, () => context.store.revoke(session.id, CLEAN_UP));
-  } else await cleanUp(context, hold.release());
-}
+import { warnOnce } from "../warnings.ts";
+import { callOf, parseResponse, pathWith } from "../wire/calls.ts";
+import { alwaysRetried } from "../wire/request-id.ts";
+import { acquireOrQueue, releaseByLease, resumeAcquisition } from "./acquisition.ts";
+import { type AnyLockOptions, acquireAndRead, lockResource, requestAndWait, requestIfFree } from "./lock-acquisition.ts";
+import type { LockHold } from "./lock-hold.ts";
+import type { InferredLockOptions, LockWork, OptionsOrWork, WorkOrOptions } from "./lock-overloads.ts";
+import type { LockRead, LockReadOptions, LockValues } from "./lock-reads.ts";
 
 /**
  * Waits for a lock, acquires it, and reads keys in the same request.
@@ -110,16 +37,10 @@ export function acquireLock(context: RecipeContext, name: string, options?: Lock
 export function acquireLock<Given, const Read extends LockRead>(
   context: RecipeContext,
   name: string,
-  options?: MeantLockOptions<Given, Read>,
+  options?: InferredLockOptions<Given, Read>,
 ): Promise<Hold>;
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
-  return acquireAndRead(context, name, options, (own, reader) =>
-    withWaitTimeout(context, own, (given) =>
-      runOperation("acquireLock", local.acquireLock, [context, name, given], (store) =>
-        acquireOrLeave(context, reader?.wrap(store) ?? store, resourceOf(name, own), given),
-      ),
-    ),
-  );
+  return acquireSeparately(context, "locks", name, options, (own) => acquireAndRead(context, name, own, requestAndWait));
 }
 
 /** Acquires a lock without waiting, and reads keys in the same request. Returns null if it is held or has waiters. */
@@ -134,21 +55,17 @@ export function tryLock(context: RecipeContext, name: string, options?: LockOpti
 export function tryLock<Given, const Read extends LockRead>(
   context: RecipeContext,
   name: string,
-  options?: MeantLockOptions<Given, Read>,
+  options?: InferredLockOptions<Given, Read>,
 ): Promise<Hold | null>;
 export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
-  return acquireAndRead(context, name, options, (own, reader) =>
-    runOperation("tryLock", local.tryLock, [context, name, own], (store) =>
-      unless("held", acquireOrLeave(context, reader?.wrap(store) ?? store, resourceOf(name, own), { ...own, wait: 0 }), null),
-    ),
-  );
+  return acquireSeparately(context, "locks", name, options, (own) => acquireAndRead(context, name, own, requestIfFree));
 }
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
   return acquireSeparately(context, "locks", name, options, (own) =>
     runOperation("queueForLock", local.queueForLock, [context, name, own], (store) =>
-      acquireOrQueue(context, store, resourceOf(name, own), own),
+      acquireOrQueue(context, store, lockResource(name, own), own),
     ),
   );
 }
@@ -159,14 +76,14 @@ export function queueForLock(context: RecipeContext, name: string, options: Lock
  */
 export function resumeLock(context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions = {}): Promise<Hold | LockTicket> {
   return runOperation("resumeLock", local.resumeLock, [context, name, lease, options], (store) =>
-    resumeAcquisition(context, store, resourceOf(name), lease, options),
+    resumeAcquisition(context, store, lockResource(name), lease, options),
   );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
   return runOperation("releaseLock", local.releaseLock, [context, name, lease, options], (store) =>
-    releaseByLease(context, store, resourceOf(name), lease, options),
+    releaseByLease(context, store, lockResource(name), lease, options),
   );
 }
 
@@ -176,8 +93,8 @@ export function releaseLock(context: RecipeContext, name: string, lease: LeaseId
  */
 export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
   const store = operationStore(context);
-  if (store === undefined) return breakHere(context, name);
-  const path = pathWith(resourceOf(name).at, { force: true, id: randomLease(context) });
+  if (store === undefined) return breakInClient(context, name);
+  const path = pathWith(lockResource(name).at, { force: true, id: randomLease(context) });
   const decode = (body: string): LockEntry | null => (body === "" ? null : parseResponse<LockEntry>(body, "lease"));
   const entry = await store.call(callOf("DELETE", path, undefined, undefined, { ...alwaysRetried(context.host), decode }));
   return entry && withJson({ ...entry, fence: BigInt(entry.fence) });
@@ -220,21 +137,18 @@ export function withLock<T>(context: RecipeContext, name: string, work: (hold: L
 export function withLock<Given, T, const Read extends LockRead>(
   context: RecipeContext,
   name: string,
-  first: MeantFirst<Given, T, Read>,
-  ...rest: MeantRest<Given, T, Read>
+  first: OptionsOrWork<Given, T, Read>,
+  ...rest: WorkOrOptions<Given, T, Read>
 ): Promise<T>;
 export async function withLock<T>(context: RecipeContext, name: string, first: unknown, second?: unknown): Promise<T> {
   const isWorkFirst = typeof first === "function";
-  const [work, options] = (isWorkFirst ? [first, second] : [second, first]) as [
-    (hold: Hold, grant?: object) => Promise<T>,
-    AnyLockOptions?,
-  ];
+  const work = (isWorkFirst ? first : second) as (hold: Hold, grant?: object) => Promise<T>;
+  const options = (isWorkFirst ? second : first) as AnyLockOptions | undefined;
   if (typeof work !== "function") throw errBadField("work", "withLock needs a function to run, before or after its options");
   const hold = (await acquireLock(context, name, options)) as LockHold;
   // A function that does not expect values may have an optional second parameter of its own.
-  const result = await whileHeld(hold, () =>
-    isWorkFirst && options?.read === undefined ? work(hold) : work(hold, { values: hold.values }),
-  );
+  const expectsValues = !isWorkFirst || options?.read !== undefined;
+  const result = await whileHeld(hold, () => (expectsValues ? work(hold, { values: hold.values }) : work(hold)));
   if (hold.hasUncommittedWrites())
     warnOnce(
       `withLock(${JSON.stringify(name)}) ended with writes that were never committed: call commit() or commitAndRelease()`,
