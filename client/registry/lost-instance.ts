@@ -23,6 +23,25 @@ export function isCutOff({ status, checked }: Instance): boolean {
   return status === "critical" && NOT_REACHED.test(checked?.output ?? "");
 }
 
+/**
+ * - `listed`: its key exists, as far as its history is known. This is the first state.
+ * - `deleted`: its key is gone, for a reason that is not known yet.
+ * - `expired`: its key is gone, and so is its lease.
+ * - `excluded`: it was removed or replaced, or may have been. It gets no more calls.
+ */
+type State = "listed" | "deleted" | "expired" | "excluded";
+
+/** `put` and `delete` are changes of its key. `removal` is any sign that it was taken out on purpose, or a doubt about that. */
+type InstanceEvent = "put" | "delete" | "leaseEnded" | "removal";
+
+/** The next state after each event. One that is not named changes nothing. */
+const TRANSITIONS: Readonly<Record<State, Partial<Record<InstanceEvent, State>>>> = {
+  listed: { delete: "deleted", removal: "excluded" },
+  deleted: { put: "listed", leaseEnded: "expired", removal: "excluded" },
+  expired: { put: "listed", delete: "deleted", removal: "excluded" },
+  excluded: {},
+};
+
 /** An instance that was usable, and is now missing from the list or cut off. */
 export class LostInstance {
   readonly url: string;
@@ -36,8 +55,7 @@ export class LostInstance {
   revision: number;
   /** Its revision in the current list; undefined if it is missing there. */
   listedRevision: number | undefined;
-  /** `deleted`: its key is gone, for a reason that is not known yet. `excluded` is final. */
-  #state: "listed" | "deleted" | "expired" | "excluded" = "listed";
+  #state: State = "listed";
   #lease = NO_LEASE;
 
   constructor(instance: Instance, revision: number, { listedMs, missedMs }: Pick<LostInstance, "listedMs" | "missedMs">) {
@@ -48,58 +66,54 @@ export class LostInstance {
     this.missedMs = missedMs;
   }
 
-  /** Whether it was removed or replaced, or may have been. */
-  get isExcluded(): boolean {
-    return this.#state === "excluded";
-  }
-
-  /** Whether its key is gone. */
-  get isDeleted(): boolean {
-    return this.#state === "deleted" || this.#state === "expired";
-  }
-
-  get needsLeaseCheck(): boolean {
-    return this.#state === "deleted";
+  get state(): State {
+    return this.#state;
   }
 
   /** Whether the known history leads to what the current list shows. */
   get isExplained(): boolean {
-    if (this.isExcluded) return true;
-    return this.listedRevision === undefined ? this.#state !== "listed" : this.instance.revision >= this.listedRevision;
+    if (this.#state === "excluded") return true;
+    if (this.listedRevision === undefined) return this.#state !== "listed";
+    return this.instance.revision >= this.listedRevision;
   }
 
   /** Whether nobody has removed or replaced it. Its status and weight still apply. */
   get isConfirmed(): boolean {
-    return this.isExplained && !this.isExcluded && !this.needsLeaseCheck;
+    return this.isExplained && (this.#state === "listed" || this.#state === "expired");
   }
 
   exclude(): void {
-    this.#state = "excluded";
+    this.#apply("removal");
   }
 
   /** Records a write or a deletion of its key. @param entry the new value, or the deleted one */
   changed(type: "put" | "delete", entry: Entry | undefined): void {
+    if (this.#state === "excluded") return;
     const stored = entry && instanceOf(entry);
-    if (this.isExcluded || entry === undefined || stored === undefined) return this.exclude();
+    if (entry === undefined || stored === undefined) return this.#apply("removal");
     const isReplaced = instanceUrl(stored) !== this.url;
     // Programs that write plain keys leave by revoking their lease, which looks like its expiry.
     const isPlainKey = entry.value["owner"] === undefined || entry.lease === NO_LEASE;
-    if (isReplaced || isPlainKey) return this.exclude();
+    if (isReplaced || isPlainKey) return this.#apply("removal");
     this.instance = isCutOff(stored) ? instanceOf({ ...entry, value: { ...entry.value, checked: undefined } })! : stored;
     this.#lease = entry.lease;
-    this.#state = type === "put" ? "listed" : "deleted";
+    this.#apply(type);
   }
 
   /** A key that is gone while its lease continues has not expired. Consoles before 0.8 remove an instance in that way. */
   async checkLease({ store }: RecipeContext, signal: AbortSignal): Promise<void> {
     try {
       await store.remaining(this.#lease, { signal });
-      this.exclude();
+      this.#apply("removal");
     } catch (error) {
-      if (isReason(error, "permissionDenied")) return this.exclude();
-      if (!isReason(error, "leaseNotFound")) throw error;
-      if (this.needsLeaseCheck) this.#state = "expired";
+      if (isReason(error, "leaseNotFound")) this.#apply("leaseEnded");
+      else if (isReason(error, "permissionDenied")) this.#apply("removal");
+      else throw error;
     }
+  }
+
+  #apply(event: InstanceEvent): void {
+    this.#state = TRANSITIONS[this.#state][event] ?? this.#state;
   }
 }
 
@@ -114,7 +128,7 @@ export interface HistoryRequest {
 /** Brings instances up to a revision. @throws the signal's reason, or the store's refusal */
 export async function readHistory(context: RecipeContext, instances: readonly LostInstance[], request: HistoryRequest): Promise<void> {
   for (;;) {
-    const behind = instances.filter((lost) => !lost.isExcluded && lost.revision < request.revision);
+    const behind = instances.filter((lost) => lost.state !== "excluded" && lost.revision < request.revision);
     if (behind.length === 0) return;
     const startRevision = Math.min(...behind.map(({ revision }) => revision)) + 1;
     let reached = request.revision;
@@ -155,6 +169,8 @@ async function replay(
   }
 }
 
+const hasNoKey = ({ state }: LostInstance): boolean => state === "deleted" || state === "expired";
+
 /** Returns a function that passes the changes of one revision to the instances that they concern. */
 function changeApplier(prefix: Bytes, instances: readonly LostInstance[]): (changes: Followed) => void {
   const byId = new Map(instances.map((lost) => [lost.instance.id, lost]));
@@ -163,7 +179,7 @@ function changeApplier(prefix: Bytes, instances: readonly LostInstance[]): (chan
     const leaver = leaverIn(prefix, events);
     const isNewTo = (lost: LostInstance | undefined): lost is LostInstance => lost !== undefined && lost.revision < revision;
     // An instance that has expired has no key left to delete, so only the marker shows its removal.
-    const removed = leaver === ALL_EXPIRED ? instances.filter((lost) => lost.isDeleted) : [leaver && byId.get(nameOfSegment(leaver))];
+    const removed = leaver === ALL_EXPIRED ? instances.filter(hasNoKey) : [leaver && byId.get(nameOfSegment(leaver))];
     for (const lost of removed) if (isNewTo(lost)) lost.exclude();
     for (const { type, kv, prev } of events) {
       const segment = kv.key.slice(prefix.length);

@@ -77,7 +77,7 @@ export class ServiceFallback {
       const isReplaced = listed === undefined ? urls.has(url) : instanceUrl(listed) !== url;
       return !isReplaced && this.#isSameProgram(instance, listedMs, list.readAtMs);
     };
-    const kept = this.#lost.filter((lost) => !lost.isExcluded && mayBeLost(lost.instance, lost.listedMs));
+    const kept = this.#lost.filter((lost) => lost.state !== "excluded" && mayBeLost(lost.instance, lost.listedMs));
     const added = previous.instances
       .filter((instance) => mayBeLost(instance, previous.readAtMs) && hasUsableStatus(instance))
       .map((instance) => new LostInstance(instance, previous.revision, { listedMs: previous.readAtMs, missedMs: list.readAtMs }));
@@ -146,7 +146,7 @@ export class ServiceFallback {
     try {
       await within(host, [caller], timeoutMs, async (signal) => {
         await readHistory(context, instances, { prefix: servicePrefix(this.#name), revision: this.#list.revision, signal });
-        const deleted = instances.filter((lost) => lost.needsLeaseCheck).slice(0, LEASE_CHECKS_MAX);
+        const deleted = instances.filter((lost) => lost.state === "deleted").slice(0, LEASE_CHECKS_MAX);
         await Promise.all(deleted.map((lost) => lost.checkLease(context, signal)));
       });
       this.#listsAtReview = lists;
