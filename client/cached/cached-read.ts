@@ -60,6 +60,22 @@ interface Caller {
   readonly arrived: Moment;
 }
 
+/** What a request finds each time it looks at the read for which it waits. */
+type WaitState =
+  | "running"
+  /** The value meets its policy. */
+  | "current"
+  /** The store has refused its own read. */
+  | "refused"
+  /** Its own read has failed, or another request's has found the store unavailable. */
+  | "failed"
+  /** The store was found to be slow or failing in the meantime. */
+  | "backingOff"
+  /** The host has dropped another request's read. */
+  | "dropped"
+  /** Another request's read has ended without a value for this one. Its error may concern only that request. */
+  | "unusable";
+
 const CURRENT: Refreshed = { isCurrent: true };
 const STALE: Refreshed = { isCurrent: false };
 
@@ -131,27 +147,35 @@ export class CachedRead<T> {
     return ageMs >= (isLastChance ? EARLIEST_REFRESH : LATEST_REFRESH) * maxAgeMs;
   }
 
-  /** @param begun a read that the caller has begun */
-  async #waitForRead(caller: Caller, begun: SharedRead | undefined, signal: AbortSignal | undefined): Promise<Refreshed> {
+  /** @param ownRead a read that the caller has begun */
+  async #waitForRead(caller: Caller, ownRead: SharedRead | undefined, signal: AbortSignal | undefined): Promise<Refreshed> {
     const { host } = caller.context;
     signal?.throwIfAborted();
-    let read = begun ?? this.#readToShare(caller) ?? (begun = this.#begin(caller));
+    const beginOwnRead = (): SharedRead => (ownRead = this.#begin(caller));
+    let read = ownRead ?? this.#readToShare(caller) ?? beginOwnRead();
     const scope = openScope(host, [signal], this.#waitMs(caller.policy));
     try {
       for (;;) {
-        const isOwn = read === begun;
+        const isOwn = read === ownRead;
         await read.waitBriefly(host, isOwn, scope.signal);
-        const { outcome } = read;
-        if (isOwn && outcome === undefined) continue;
-        if (isOwn && !outcome!.isOk && this.#source.isRefusal(outcome!.error)) throw outcome!.error;
-        const isCurrent = suits(this.#valueRead, caller) || (isOwn && outcome!.isOk);
-        if (isCurrent) return CURRENT;
-        if (isOwn || isUnavailable(outcome?.error)) return { isCurrent, error: outcome!.error };
-        if (this.#isBackingOff(caller)) return STALE;
-        if (read.isRunning(momentOf(host))) continue;
-        // Any other error may concern only the request that has begun the read.
-        const shared = outcome === undefined ? this.#readToShare(caller) : undefined;
-        read = shared ?? (begun = this.#begin(caller));
+        switch (isOwn ? this.#stateOfOwn(read, caller) : this.#stateOfShared(read, caller)) {
+          case "current":
+            return CURRENT;
+          case "backingOff":
+            return STALE;
+          case "failed":
+            return { isCurrent: false, error: read.outcome!.error };
+          case "refused":
+            throw read.outcome!.error;
+          case "dropped":
+            read = this.#readToShare(caller) ?? beginOwnRead();
+            break;
+          case "unusable":
+            read = beginOwnRead();
+            break;
+          case "running":
+            break;
+        }
       }
     } catch (error) {
       if (scope.signal.aborted && isTimeout(error)) this.#giveUp(host, read);
@@ -160,6 +184,21 @@ export class CachedRead<T> {
     } finally {
       scope.close();
     }
+  }
+
+  #stateOfOwn({ outcome }: SharedRead, caller: Caller): WaitState {
+    if (outcome === undefined) return "running";
+    if (outcome.isOk) return "current";
+    if (this.#source.isRefusal(outcome.error)) return "refused";
+    return suits(this.#valueRead, caller) ? "current" : "failed";
+  }
+
+  #stateOfShared(read: SharedRead, caller: Caller): WaitState {
+    if (suits(this.#valueRead, caller)) return "current";
+    if (isUnavailable(read.outcome?.error)) return "failed";
+    if (this.#isBackingOff(caller)) return "backingOff";
+    if (read.outcome !== undefined) return "unusable";
+    return read.isRunning(momentOf(caller.context.host)) ? "running" : "dropped";
   }
 
   #readToShare(caller: Caller): SharedRead | undefined {

@@ -99,21 +99,43 @@ async function findValidState<T>({ check }: TypedSource<T>, search: Search, isNe
   return replayed && ifValid(replayed);
 }
 
-/** Starts from the last valid state, and applies the later publications that keep it valid. @returns undefined if no valid state is known */
+/** Where rule 4 begins. */
+interface ReplayStart {
+  readonly valid: ConfigState;
+  /** The published state that `valid` stands for. Later changes are found by comparing with it. */
+  readonly published: ConfigState;
+  /** States that were published between that one and the current one, oldest first. */
+  readonly between: readonly ConfigState[];
+}
+
+/** Starts from a valid state, and applies the later publications that keep it valid. @returns undefined if no valid state is known */
 async function replayPublications(search: Search, repaired: RepairedState, isNext: boolean): Promise<ConfigState | undefined> {
-  const { check, history, inUse } = search;
-  // If an earlier value of an invalid key contradicts a valid one, a state from the history would take the valid one back.
-  const startsFromStateInUse = (await hasNewIssue(search, repaired)) || isNext;
-  const [valid = inUse, ...later] = startsFromStateInUse ? [] : await statesSinceValid(search);
-  if (valid === undefined) return undefined;
-  const lastPublished = isNext ? await history.stateAt(history.published.revision - 1) : undefined;
-  let { entries } = valid;
-  let previous = (lastPublished ?? valid).entries;
-  for (const { entries: wanted } of [...later, repaired]) {
-    entries = await applyValidPublications(check, entries, { previous, wanted });
+  const start = await findReplayStart(search, repaired, isNext);
+  if (start === undefined) return undefined;
+  let { entries } = start.valid;
+  let previous = start.published.entries;
+  for (const { entries: wanted } of [...start.between, repaired]) {
+    entries = await applyValidPublications(search.check, entries, { previous, wanted });
     previous = wanted;
   }
-  return { entries, revision: Math.min(valid.revision, repaired.revision) };
+  return { entries, revision: Math.min(start.valid.revision, repaired.revision) };
+}
+
+async function findReplayStart(search: Search, repaired: RepairedState, isNext: boolean): Promise<ReplayStart | undefined> {
+  const { history, inUse } = search;
+  // The reader has seen every earlier publication, so only the newest one is left to apply.
+  if (isNext) {
+    if (inUse === undefined) return undefined;
+    const lastPublished = await history.stateAt(history.published.revision - 1);
+    return { valid: inUse, published: lastPublished ?? inUse, between: [] };
+  }
+  // If an earlier value of an invalid key contradicts a valid one, a state from the history would take the valid one back.
+  const mayUseHistory = !(await hasNewIssue(search, repaired));
+  if (mayUseHistory) {
+    const [lastValid, ...between] = await statesSinceValid(search);
+    if (lastValid) return { valid: lastValid, published: lastValid, between };
+  }
+  return inUse && { valid: inUse, published: inUse, between: [] };
 }
 
 /** Whether the repair has caused an issue that the published state does not have. */
