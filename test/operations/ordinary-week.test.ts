@@ -38,6 +38,8 @@ let site: Site;
 let shop: App;
 /** The service that users call during the whole week. */
 let orders: Route;
+/** The service behind a proxy, for which nobody asks by its name. */
+let web: Route;
 
 const pageAt = async (url: string): Promise<string> => (await fetch(`${url}/metrics`)).text();
 const currentPages = (): Promise<string[]> => Promise.all([...metricsUrls.values()].map(pageAt));
@@ -57,12 +59,19 @@ async function rollingUpgrade(): Promise<void> {
   }
 }
 
-/** The backup has an instance that has been replaced since, and lacks its successor. */
+/** Polls an address of the app, as Traefik and Prometheus do. */
+function keepPolling(path: string): void {
+  void keepCalling(() => shop.send("GET", path), programs.signal);
+}
+
+/** The backup has an instance that has been replaced since, and lacks its successor. It also has a requirement that has ended since. */
 async function restore(): Promise<void> {
   const file = join(tempDir("week"), "backup.snap");
   const route = await Route.deploy(shop, "carts");
   route.startGateway();
+  await shop.run("service require web");
   await mustRun(site, `snapshot save ${file}`);
+  await shop.run("service require web --off");
   const successor = await shop.client().services.register("carts", "second", { ...ADDRESS, port: route.port }, { ttl: "6s" });
   programs.signal.addEventListener("abort", () => void successor.leave());
   await route.deregister("first");
@@ -100,6 +109,27 @@ const EVENTS: Readonly<Record<string, () => Promise<unknown>>> = {
   async "scaling to zero, in which the platform ends a draining instance"() {
     await (await Route.deploy(shop, "thumbnails")).register("first", { ttl: "2s", status: "draining" });
     await shop.untilExpired("thumbnails", "first");
+  },
+  async "the restart of the only instance of a required service behind a proxy"() {
+    await sleep(SUSTAINED_MS); // otherwise the instance would count as part of a crash loop
+    await web.deregister("first");
+    await sleep(RESTART_MS);
+    await web.register("first");
+  },
+  async "scaling to zero, while Prometheus keeps asking for the targets"() {
+    const route = await Route.deploy(shop, "batch");
+    keepPolling("/v1/services/batch?format=prometheus");
+    await route.deregister("first");
+    await sleep(SUSTAINED_MS + 1_000);
+  },
+  async "a required service is retired, while a forgotten bot keeps asking for it"() {
+    const route = await Route.deploy(shop, "legacy");
+    const { services } = shop.client();
+    await services.require("legacy");
+    keepPolling("/v1/services/legacy");
+    await route.deregister("first");
+    await services.retire("legacy");
+    await sleep(SUSTAINED_MS + 1_000);
   },
   async "previews that are visited, and reach their TTL"() {
     const { services } = shop.client();
@@ -153,6 +183,8 @@ describe.skipIf(!hasPromtool || !hasRelease(NEWEST_RELEASE))(`an ordinary week (
     shop = await App.create(site, "shop");
     orders = await Route.deploy(shop, "orders");
     orders.startGateway();
+    web = await Route.deploy(shop, "web");
+    keepPolling("/v1/services?format=traefik");
     void keepCalling(scrape, programs.signal);
   });
   afterAll(async () => {
@@ -189,20 +221,24 @@ describe.skipIf(!hasPromtool || !hasRelease(NEWEST_RELEASE))(`an ordinary week (
     void keepCalling(() => root.json("GET", "/v1/services/ledger"), programs.signal);
     expect((await root.fetch("DELETE", "/v1/services/ledger/first", undefined, secret)).ok).toBe(true);
     const ofDefaultStore = { alertname: "QuorateServiceDown", name: "ledger", namespace: "default", severity: "critical" };
+    await web.deregister("first");
+    const behindProxy = { ...ofDefaultStore, name: "web", namespace: "shop" };
 
     const cases = await Promise.all(OUTAGES.map(async (outage) => [outage, await Route.deploy(shop, outage.service)] as const));
     for (const [outage, route] of cases) await outage.cause(route);
     for (const [outage, route] of cases) await untilReported(outage, route);
-    const expected = [...remains, ofDefaultStore, ...cases.map(([outage, route]) => alertOf(outage, route))];
+    const expected = [...remains, ofDefaultStore, behindProxy, ...cases.map(([outage, route]) => alertOf(outage, route))];
     await expect.poll(async () => new Set(await alertsOf(await currentPages())), { interval: 2_000 }).toEqual(new Set(expected));
 
     const { code, complaints } = await shop.doctor();
     const lines = cases.map(([outage, route]) => expect.stringMatching(lineOf(outage, route)));
+    const required = expect.stringMatching(/^bad +service web: down, because no instance is registered\. It is required/);
     expect(code).toBe(1);
-    expect(new Set(complaints.filter((line) => /^bad +service/.test(line)))).toEqual(new Set(lines));
+    expect(new Set(complaints.filter((line) => /^bad +service/.test(line)))).toEqual(new Set([...lines, required]));
+    expect(complaints).toContainEqual(expect.stringMatching(/service picked: .*Last asked by user app with token \S+ from 127\.0\.0\.1\./));
     const { stdout } = await admin(site, "doctor");
     expect(stdout).toMatch(/^bad +service ledger: down/m);
-    expect(stdout).toMatch(`namespace shop: ${OUTAGES.filter(({ kind }) => kind === "service").length} services down`);
+    expect(stdout).toMatch(`namespace shop: ${OUTAGES.filter(({ kind }) => kind === "service").length + 1} services down`);
   });
 
   test("with --hide-namespace-metrics, the client addresses name no service or user, not even of the default store", async () => {
