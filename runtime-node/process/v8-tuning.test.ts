@@ -91,3 +91,18 @@ console.log(getHeapStatistics().peak_malloced_memory / 2 ** 20);
 test.skipIf(MAGLEV.isMissing)(`Maglev frees the memory of each job, although many others wait (${MAGLEV.needs})`, async () => {
   expect(Number(await run(COMPILE))).toBeLessThan(100); // about 20, and 200 if V8 is left alone
 });
+
+/** Calls a new function 200 times, and prints whether it is optimized then. */
+const WARM_UP = `
+const { tuneForStartup } = await import(process.argv[1]);
+tuneForStartup();
+const add = new Function("one", "return one.a + one.b;");
+for (let n = 0; n < 200; n++) add({ a: n, b: 1 });
+%FinalizeOptimization(); // waits for the compiler's thread
+const OPTIMIZED = 1 << 4; // in V8's OptimizationStatus
+console.log((%GetOptimizationStatus(add) & OPTIMIZED) !== 0);
+`;
+
+test.skipIf(MAGLEV.isMissing)(`a function that reads properties is optimized within 200 calls (${MAGLEV.needs})`, async () => {
+  expect(await run(WARM_UP)).toBe("true");
+});

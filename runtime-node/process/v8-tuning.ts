@@ -13,11 +13,9 @@ const IS_V8_13 = Number.parseInt(process.versions.v8, 10) >= 13;
 
 /** Call once, before the server's modules are loaded. */
 export function tuneForStartup(): void {
-  // With the defaults, 400 and 3,000, a single client needs about 7,000 requests until the write path is optimized.
-  setFlagsFromString("--invocation-count-for-maglev=100");
-  setFlagsFromString("--invocation-count-for-turbofan=1000");
-  // Maglev's thread frees finished jobs only when its queue is empty. The first load queues hundreds: 100 MB, which malloc then keeps.
-  if (IS_V8_13) setFlagsFromString("--no-maglev-destroy-on-background");
+  // With the defaults, a single client needs about 7,000 requests until the write path is optimized.
+  if (IS_V8_13) startMaglevEarly();
+  else setFlagsFromString("--invocation-count-for-turbofan=1000"); // Node 22 has no Maglev
   // Loading alone would grow it to 64 MiB, and V8 would then delay its first full collection until the heap has over 300 MiB.
   allowYoungGrowth(false);
 }
@@ -47,6 +45,18 @@ export function limitYoungGeneration(): void {
     const isSmall = young !== undefined && young.space_size < YOUNG_BYTES_MAX;
     if (isSmall !== mayGrow) allowYoungGrowth((mayGrow = isSmall));
   });
+}
+
+/**
+ * Maglev compiles a function in about a fifth of TurboFan's time. TurboFan keeps its default of 3,000 calls: with fewer, it compiles
+ * hundreds of functions that gain little, and with more, single writes stay slow for longer.
+ */
+function startMaglevEarly(): void {
+  setFlagsFromString("--invocation-count-for-maglev=100");
+  // By default, a function waits another 500 calls whenever it meets a new type, as each does at first. V8 divides by this, so not 0.
+  setFlagsFromString("--minimum-invocations-after-ic-update=20");
+  // Maglev's thread frees finished jobs only when its queue is empty. The first load queues hundreds: 100 MB, which malloc then keeps.
+  setFlagsFromString("--no-maglev-destroy-on-background");
 }
 
 /** On a small machine, V8's threads take cores from requests, and a parallel scavenge waits for helpers that were preempted. */
