@@ -25,12 +25,12 @@ afterEach(async () => {
   await store[Symbol.asyncDispose]();
 });
 
-const textOf = async (response: Response | Promise<Response>): Promise<string> => (await response).text();
+const readBody = async (response: Response | Promise<Response>): Promise<string> => (await response).text();
 
 /** Each function returns the read that a page makes. */
 const READERS: Readonly<Record<string, () => () => Promise<unknown>>> = {
-  "a service": () => () => textOf(q.services.fetch("orders")("/")),
-  "a gateway": () => () => textOf(q.services.fetch("orders", { gateway: true })("/")),
+  "a service": () => () => readBody(q.services.fetch("orders")("/")),
+  "a gateway": () => () => readBody(q.services.fetch("orders", { gateway: true })("/")),
   "a copy of a configuration": () => {
     const copy = q.config("shop").near();
     return () => copy.ready.then(() => copy.get("stage"));
@@ -38,7 +38,7 @@ const READERS: Readonly<Record<string, () => () => Promise<unknown>>> = {
   "the config middleware": () => {
     const app = new Hono().get("/", config(q, "shop", { stage: "" }), (c) => c.text(c.var.config.stage));
     app.onError((error) => Promise.reject(error));
-    return () => textOf(app.request("/"));
+    return () => readBody(app.request("/"));
   },
 };
 

@@ -30,14 +30,14 @@ export function bytesOf(base64: string): Bytes {
 export const base64Of = (bytes: Bytes): string => encodeBase64(bytes);
 
 /** Returns undefined if the bytes are not valid UTF-8. */
-export function textOf(bytes: Bytes): string | undefined {
+export function decodeIfUtf8(bytes: Bytes): string | undefined {
   const text = utf8Decode(bytes);
   return utf8Encode(text) === bytes ? text : undefined;
 }
 
 /** Text for display. In binary data, unprintable bytes are escaped as `\xNN`. */
 export function shown(bytes: Bytes): string {
-  return textOf(bytes) ?? bytes.replace(/[^\x20-\x7e]/g, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  return decodeIfUtf8(bytes) ?? bytes.replace(/[^\x20-\x7e]/g, (char) => `\\x${char.charCodeAt(0).toString(16).padStart(2, "0")}`);
 }
 
 /** Part of a value that may be text. Characters cut in two at either end are left out, so that the rest stays valid UTF-8. */
@@ -51,7 +51,7 @@ export function partOf(bytes: Bytes, from: number, to: number): Bytes {
 
 /** Encodes a key as a path segment. Binary data becomes `~` and hex digits, as do `.` and `..`, which browsers remove from paths. */
 export function keySegment(key: Bytes): string {
-  const text = textOf(key);
+  const text = decodeIfUtf8(key);
   if (text !== undefined && !/^(?:~.*|\.\.?)$/s.test(text)) return encodeURIComponent(text);
   return `~${[...key].map((char) => char.charCodeAt(0).toString(16).padStart(2, "0")).join("")}`;
 }

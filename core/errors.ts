@@ -113,10 +113,10 @@ export function isReason(error: unknown, reason: ErrorReason): error is QuorateE
     new QuorateError(code, reason, message, details);
 
 /** A thrown value need not be an Error. */
-function textOf(cause: unknown): string {
+function describeCause(cause: unknown): string {
   if (!isError(cause)) return String(cause);
   // Node's `fetch` has the reason in `cause`, which has only a code if several addresses were tried.
-  if (cause.message === "fetch failed" && cause.cause) return textOf(cause.cause).trim();
+  if (cause.message === "fetch failed" && cause.cause) return describeCause(cause.cause).trim();
   const { code = cause.name } = cause as { readonly code?: string };
   return code === "ERR_SSL_WRONG_VERSION_NUMBER" ? "the server does not use TLS" : cause.message || `${code}`;
 }
@@ -272,11 +272,17 @@ export const errTimeout = make("unavailable", "timeout", "etcdserver: request ti
 export const errNoResponse = make("unavailable", "timeout", "the store has not answered in time");
 /** Client: the connection broke after the request was sent. */
 export function errConnectionLost(url: string, cause: unknown): QuorateError {
-  return new QuorateError("unavailable", "connectionLost", `the connection to ${url} was lost: ${textOf(cause)}`, { url }, { cause });
+  return new QuorateError(
+    "unavailable",
+    "connectionLost",
+    `the connection to ${url} was lost: ${describeCause(cause)}`,
+    { url },
+    { cause },
+  );
 }
 /** Client: there was no connection, so nothing was done. */
 export function errUnreachable(url: string, cause: unknown): QuorateError {
-  return new QuorateError("unavailable", "unreachable", `${url} cannot be reached: ${textOf(cause)}`, { url }, { cause });
+  return new QuorateError("unavailable", "unreachable", `${url} cannot be reached: ${describeCause(cause)}`, { url }, { cause });
 }
 /** Some member could not apply the command yet. Nothing was done. */
 export const errNotUpgraded = make(
@@ -417,7 +423,7 @@ export function errStorageFailed(file: string, action: string, cause: unknown, d
   return new QuorateError(
     "internal",
     "storageFailed",
-    `${action} ${file} failed: ${textOf(cause)}`,
+    `${action} ${file} failed: ${describeCause(cause)}`,
     { file, action, ...details },
     { cause },
   );
@@ -430,7 +436,13 @@ export function errDiskFull(file: string): QuorateError {
 
 /** The state is safely stored, but this command could not be, and has had no effect. */
 export function errNotStored(cause: unknown): QuorateError {
-  return new QuorateError("resourceExhausted", "notStored", `quorate: the command could not be stored: ${textOf(cause)}`, {}, { cause });
+  return new QuorateError(
+    "resourceExhausted",
+    "notStored",
+    `quorate: the command could not be stored: ${describeCause(cause)}`,
+    {},
+    { cause },
+  );
 }
 
 /** A field of a request is invalid. The message names it. */

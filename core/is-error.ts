@@ -12,3 +12,6 @@ export function isError(value: unknown): value is Error {
 export function isAggregateError(value: unknown): value is AggregateError {
   return isError(value) && Array.isArray((value as Partial<AggregateError>).errors);
 }
+
+/** The message of a thrown value, which need not be an `Error`. */
+export const errorMessage = (error: unknown): string => (isError(error) ? error.message : String(error));

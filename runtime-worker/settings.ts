@@ -98,7 +98,7 @@ export function settingsOf(env: Env): Settings {
   const names = listOf(env, "NAMESPACE_NAMES");
   return {
     names: names.join() === "*" ? null : new Set(names),
-    hostSuffix: suffixOf(textOf(env, "HOST_SUFFIX")),
+    hostSuffix: suffixOf(readVariable(env, "HOST_SUFFIX")),
     adminToken: adminTokenOf(env),
     isOpen: oneOf(env, "OPEN", ["true", "false"]) === "true",
     jurisdiction: oneOf(env, "JURISDICTION", JURISDICTIONS),
@@ -108,7 +108,7 @@ export function settingsOf(env: Env): Settings {
     maxRequestBytes: whole(env, "MAX_REQUEST_BYTES", { from: 1, to: ROW_BYTES_MAX - 100_000, otherwise: 1_572_864 }),
     maxTxnOps: whole(env, "MAX_TXN_OPS", { from: 1, to: 10_000, otherwise: 128 }),
     autoCompactionRevisions: whole(env, "AUTO_COMPACTION_REVISIONS", { from: 0, to: 1e9, otherwise: 10_000 }),
-    historyGivesWay: textOf(env, "AUTO_COMPACTION_REVISIONS") === null,
+    historyGivesWay: readVariable(env, "AUTO_COMPACTION_REVISIONS") === null,
     authTokenTtlMs: durationMs(env, "AUTH_TOKEN_TTL", { from: 1, to: 31_536_000, otherwise: 300 }),
     upgradeHoldMs: durationMs(env, "UPGRADE_HOLD", { from: 0, to: 1e9, otherwise: 72 * 3_600 }),
     enableV2: oneOf(env, "ENABLE_V2", ["true", "false"]) !== "false",
@@ -185,7 +185,7 @@ function issuersOf({ TRUSTED_ISSUERS: value = "" }: Env): readonly TrustedIssuer
 }
 
 /** Returns a variable as text; null if it is not set or empty. */
-function textOf(env: Env, name: keyof Env): string | null {
+function readVariable(env: Env, name: keyof Env): string | null {
   const value = env[name] ?? "";
   if (typeof value === "object") throw new SettingError(`${name} is a list or a table; expected a single value`);
   return value === "" ? null : String(value);
@@ -194,7 +194,7 @@ function textOf(env: Env, name: keyof Env): string | null {
 /** Not converted to text: `ADMIN_TOKEN = false` must not make "false" the token. */
 function adminTokenOf(env: Env): string | null {
   if (typeof (env.ADMIN_TOKEN ?? "") !== "string") throw new SettingError("ADMIN_TOKEN is not text; put it in quotes, or remove it");
-  return textOf(env, "ADMIN_TOKEN");
+  return readVariable(env, "ADMIN_TOKEN");
 }
 
 /** Reads an array, or text with commas. */
@@ -214,7 +214,7 @@ function suffixOf(text: string | null): string | null {
 }
 
 function oneOf(env: Env, name: keyof Env, known: readonly string[]): string | null {
-  const value = textOf(env, name);
+  const value = readVariable(env, name);
   if (value !== null && !known.includes(value)) throw new SettingError(`${name} is invalid; expected one of ${known.join(", ")}`);
   return value;
 }
@@ -228,14 +228,14 @@ interface Limits {
 
 /** Reads a duration, rounded up to whole seconds. The limits and a number without a unit are in seconds. */
 function durationMs(env: Env, name: keyof Env, { from, to, otherwise }: Limits): number {
-  const value = textOf(env, name);
+  const value = readVariable(env, name);
   const seconds = value === null ? otherwise : Math.ceil(Math.round(parseDuration(value, "s") ?? Number.NaN) / 1_000);
   if (seconds >= from && seconds <= to) return seconds * 1_000;
   throw new SettingError(`${name} is invalid; expected from ${from} to ${to} seconds, or a duration such as 1h30m`);
 }
 
 function whole(env: Env, name: keyof Env, { from, to, otherwise }: Limits): number {
-  const value = textOf(env, name);
+  const value = readVariable(env, name);
   if (value === null) return otherwise;
   const number = Number(value);
   if (/^\d+$/.test(value) && number >= from && number <= to) return number;

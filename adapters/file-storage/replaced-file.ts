@@ -14,18 +14,18 @@ const SPACE_BYTES = 4096;
 
 /**
  * Replaces the file, or creates it. It is durable when the promise resolves.
- * @param textOf returns the new content, in ASCII, of less than 4 KiB. It is passed the file that will contain it
+ * @param makeContent returns the new content, in ASCII, of less than 4 KiB. It is passed the file that will contain it
  */
 export async function replaceFile(
   fileSystem: FileSystem,
   path: string,
-  textOf: (file: OpenFile) => string | Promise<string>,
+  makeContent: (file: OpenFile) => string | Promise<string>,
 ): Promise<void> {
   const temporary = `${path}${TEMPORARY_SUFFIX}`;
   const file = await openAny(fileSystem, temporary);
   let bytes: number;
   try {
-    const content = Buffer.from(await textOf(file), "latin1");
+    const content = Buffer.from(await makeContent(file), "latin1");
     bytes = content.length;
     await writeWhole(file, content, 0);
     await file.truncate(bytes);

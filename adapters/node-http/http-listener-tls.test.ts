@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { Duplex } from "node:stream";
-import { text as textOf } from "node:stream/consumers";
+import { text as readText } from "node:stream/consumers";
 import { setImmediate as turnOfLoop } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { afterEach, expect, test } from "vitest";
@@ -42,7 +42,7 @@ test.each(["", UNUSUAL])("a client that half-closes the connection after a reque
   await fixture.startTls();
   const socket = connectTls({ port: fixture.port, host: "127.0.0.1", rejectUnauthorized: false });
   socket.end(`GET /later?half HTTP/1.1\r\n${HEAD}${more}\r\n`);
-  const received = textOf(socket);
+  const received = readText(socket);
   await Promise.all([once(socket, "finish"), expect.poll(() => fixture.release.length).toBe(1)]);
   await turnOfLoop();
   fixture.release[0]!();

@@ -57,7 +57,7 @@ export class NodeTextSocket implements TextSocket {
   }
 
   onMessage(listener: (text: string) => void): void {
-    this.#socket.on("message", (data, isBinary) => this.#schedule(() => listener(isBinary ? "" : textOf(data))));
+    this.#socket.on("message", (data, isBinary) => this.#schedule(() => listener(isBinary ? "" : decodeFrame(data))));
   }
 
   onClose(listener: () => void): void {
@@ -93,6 +93,6 @@ export class NodeTextSocket implements TextSocket {
   }
 }
 
-function textOf(data: RawData): string {
+function decodeFrame(data: RawData): string {
   return (Array.isArray(data) ? Buffer.concat(data) : Buffer.from(data as Buffer)).toString("utf8");
 }

@@ -22,7 +22,7 @@ async function accepted(count: number): Promise<Socket[]> {
   return sockets;
 }
 
-async function textOf(socket: Socket, scheduler: Scheduler, onChunk: (chunk: Buffer) => void): Promise<string> {
+async function readThrottled(socket: Socket, scheduler: Scheduler, onChunk: (chunk: Buffer) => void): Promise<string> {
   let text = "";
   socket.on("data", (chunk: Buffer) => onChunk(chunk)).on("data", (chunk: Buffer) => (text += chunk.toString()));
   throttleReads(socket, scheduler);
@@ -38,7 +38,7 @@ test("slow readers get one small chunk per iteration, and all data before EOF", 
     counter.count();
     scheduler.charge("request", BUDGET_MS);
   };
-  const texts = await Promise.all((await accepted(10)).map((socket) => textOf(socket, scheduler, read)));
+  const texts = await Promise.all((await accepted(10)).map((socket) => readThrottled(socket, scheduler, read)));
   expect(texts.map((text) => text === SENT)).not.toContain(false);
   expect(longest).toBe(READ_CHUNK_BYTES);
   expect(counter.most).toBeLessThanOrEqual(2);
@@ -57,6 +57,6 @@ test("a reader that has paused its socket gets nothing until it resumes", async 
     scheduler.charge("request", BUDGET_MS);
     socket.resume();
   };
-  expect((await textOf(socket, scheduler, () => void rest())) === SENT).toBe(true);
+  expect((await readThrottled(socket, scheduler, () => void rest())) === SENT).toBe(true);
   expect(unwanted).toBe(0);
 });

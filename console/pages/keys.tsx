@@ -1,7 +1,7 @@
 /** Keys as folders, a list, live changes or search results, and the page of a single key. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
-import { keyAt, nameAt, keySegment, textOf } from "../key-value.ts";
+import { keyAt, nameAt, keySegment, decodeIfUtf8 } from "../key-value.ts";
 import { KeyEditor } from "../parts/keys/key-editor.tsx";
 import { KeyList } from "../parts/keys/key-list.tsx";
 import { KeySearch } from "../parts/keys/key-search.tsx";
@@ -26,7 +26,7 @@ export function Keys({ rest }: { readonly rest: string }) {
           key={at}
           what="key"
           hint="Slashes separate folders."
-          begin={textOf(prefix) ?? ""}
+          begin={decodeIfUtf8(prefix) ?? ""}
           pathFor={(name) => `keys/key/${keySegment(utf8Encode(name))}`}
         />
       </Tabs>

@@ -19,7 +19,7 @@ const TEXTS: Readonly<Record<string, string>> = {
 const NEEDS_SIGN_IN = ["userEmpty", "invalidAuthToken", "authOldRevision"];
 
 /** Message of an error for display. */
-export function textOf(error: unknown): string {
+export function failureMessage(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   if (!isQuorateError(error)) return error.message;
   if (hasPassword() && NEEDS_SIGN_IN.includes(error.reason))
@@ -33,7 +33,7 @@ export function textOf(error: unknown): string {
 export function Failure({ error }: { readonly error: unknown }) {
   return (
     <p class="failure" role="alert">
-      {textOf(error)}
+      {failureMessage(error)}
       {isQuorateError(error) && !hasPassword() && (error.code === "unauthenticated" || NEEDS_SIGN_IN.includes(error.reason)) && (
         <button type="button" onClick={() => (signingIn.value = true)}>
           Sign in

@@ -5,7 +5,7 @@ import { bytesOf, nameSegment, keySegment, shown } from "../key-value.ts";
 import { PAGES } from "../pages.ts";
 import { goTo } from "../router.tsx";
 import { Dialog } from "./dialog.tsx";
-import { textOf } from "./failure.tsx";
+import { failureMessage } from "./failure.tsx";
 import { Icon, type IconName } from "./icon.tsx";
 import { isFolder, pageOf } from "./keys/key-page.ts";
 import { Name } from "./name.tsx";
@@ -103,7 +103,7 @@ export function GoTo({ onClose }: { readonly onClose: () => void }) {
           </li>
         ))}
       </ul>
-      {error !== undefined && <small>{textOf(error)}</small>}
+      {error !== undefined && <small>{failureMessage(error)}</small>}
     </Dialog>
   );
 }

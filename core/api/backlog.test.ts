@@ -24,7 +24,7 @@ async function callApi(method: string, target: string, body = "", accept?: strin
   return handle({ method, path, query, body, header: (name: string) => (name === "accept" ? accept : undefined) } as unknown as ApiRequest);
 }
 
-async function textOf(chunks: AsyncIterable<string>): Promise<string> {
+async function joinChunks(chunks: AsyncIterable<string>): Promise<string> {
   let text = "";
   for await (const chunk of chunks) text += chunk;
   return text;
@@ -33,7 +33,7 @@ async function textOf(chunks: AsyncIterable<string>): Promise<string> {
 test("a large message that is taken from a queue arrives", async () => {
   await callApi("POST", "/v1/queues/q", LARGE);
   const { body } = await callApi("POST", "/v1/queues/q/take?ack=auto");
-  expect((await textOf(body as AsyncIterable<string>)).length).toBeGreaterThan(LARGE.length);
+  expect((await joinChunks(body as AsyncIterable<string>)).length).toBeGreaterThan(LARGE.length);
 });
 
 test("so does the long reply to a write of v3, but not that to a read", async () => {
@@ -48,7 +48,7 @@ test("so does the long reply to a write of v3, but not that to a read", async ()
     );
     const reply = new LongReply(message, { scheduler: instantScheduler(), every: () => () => {}, memoryLimits }, isOfWrite);
     await reply.prepare(() => true);
-    await textOf(reply.json());
+    await joinChunks(reply.json());
     arrived.push(isOfWrite);
   };
   void send(false);

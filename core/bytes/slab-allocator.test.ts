@@ -3,12 +3,12 @@ import { SlabAllocator } from "./slab-allocator.ts";
 import { MsgpackReader, MsgpackWriter } from "./msgpack.ts";
 import { ascii } from "./bytes.ts";
 
-const textOf = (length: number) => ascii("x".repeat(length));
+const filler = (length: number) => ascii("x".repeat(length));
 
 function written(common: SlabAllocator, guess: number, length: number): Uint8Array<ArrayBuffer> {
   const writer = new MsgpackWriter(guess, common);
   writer.number(0.5);
-  writer.bytes(textOf(length));
+  writer.bytes(filler(length));
   return writer.finish();
 }
 
@@ -18,13 +18,13 @@ test("small results share a buffer, and do not overwrite each other", () => {
   expect(new Set(results.map(({ buffer }) => buffer)).size).toBeLessThan(5);
   for (const [n, data] of results.entries()) {
     const reader = new MsgpackReader(data);
-    expect([reader.number(), reader.bytes()]).toEqual([0.5, textOf(n % 100)]);
+    expect([reader.number(), reader.bytes()]).toEqual([0.5, filler(n % 100)]);
   }
 });
 
 test("a result that is larger than guessed gets a buffer of about its size", () => {
   const data = written(new SlabAllocator(), 32, 100_000);
-  expect(new MsgpackReader(data.subarray(9)).bytes()).toBe(textOf(100_000));
+  expect(new MsgpackReader(data.subarray(9)).bytes()).toBe(filler(100_000));
   expect(data.buffer.byteLength).toBeLessThan(130_000);
 });
 

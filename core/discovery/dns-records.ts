@@ -53,7 +53,7 @@ export function* recordsOf(
     // Releases before 0.3 gave an id with capitals only this name.
     if (wanted === "instance" && label !== id) take(recordAt(hashedLabel(id), host));
     // CoreDNS ignores the text of a record with a host, so the text gets its own record, under a name that cannot be queried.
-    take(recordAt(`${label}:text`, { text: textOf(instance), ttl: TTL_SECONDS }));
+    take(recordAt(`${label}:text`, { text: txtContent(instance), ttl: TTL_SECONDS }));
     yield;
   }
 }
@@ -70,7 +70,7 @@ function* withOneAliasAtMost(instances: readonly Instance[], isNear: (one: Insta
 }
 
 /** The content of a TXT record: as many fields as fit. */
-function textOf({ id, version, zone, tags }: Instance): string {
+function txtContent({ id, version, zone, tags }: Instance): string {
   let text = "";
   for (const [name, value] of Object.entries({ id, version, zone, tags: tags.length > 0 ? tags.join(",") : undefined })) {
     const next = value === undefined ? text : `${text}${text === "" ? "" : " "}${name}=${value}`;

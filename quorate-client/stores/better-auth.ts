@@ -32,12 +32,12 @@ export function betterAuthStorage(client: Client, prefix: string): BetterAuthSto
   return {
     get: async (key) => {
       const entry = await keys.get(await nameOf(key));
-      return entry && textOf(entry.value, entry.version);
+      return entry && resolveCounter(entry.value, entry.version);
     },
     getAndDelete: async (key) => {
       const at = keys.at(await nameOf(key));
       const found = foundBy(await client.txn().get(at).delete(at).commit());
-      return found ? textOf(found.text, found.version) : null;
+      return found ? resolveCounter(found.text, found.version) : null;
     },
     increment: async (key, ttl) => {
       const at = keys.at(await nameOf(key));
@@ -59,7 +59,7 @@ function nameOf(key: string): Promise<string> {
   return digest([key]);
 }
 
-function textOf(value: string, version: number): string {
+function resolveCounter(value: string, version: number): string {
   return value === COUNTER ? `${version}` : value;
 }
 

@@ -4,7 +4,7 @@
 const TEXT_BYTES_MAX = 8 << 20;
 
 /** Reads a body, up to a limit. */
-export async function textOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+export async function readLimitedText(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const all: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of chunks) {

@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import type { BackupStats } from "../../adapters/prometheus/backup-metrics.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { errorMessage } from "../../core/is-error.ts";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { type StoredBackup, backupsAmong, formatName, hasDiverged, isSameSeries, parseName, seriesOf } from "./backup-names.ts";
@@ -129,7 +130,7 @@ export class BackupSchedule implements BackupStats {
       if (signal.aborted) return log("info", "a backup was cancelled, because this member stops or is no longer the leader", {});
       this.#failures++;
       await this.#change({ triedMs: clock.wallMs() });
-      log("error", "backup failed", { to: storage.locate(), error: textOf(error) });
+      log("error", "backup failed", { to: storage.locate(), error: errorMessage(error) });
     } finally {
       this.#attempt = undefined;
     }
@@ -150,7 +151,9 @@ export class BackupSchedule implements BackupStats {
   async #adopt(record: BackupRecord): Promise<void> {
     const { saveRecord, log } = this.#options;
     this.#record = record;
-    await saveRecord(record).catch((error: unknown) => log("warn", "cannot save the time of the last backup", { error: textOf(error) }));
+    await saveRecord(record).catch((error: unknown) =>
+      log("warn", "cannot save the time of the last backup", { error: errorMessage(error) }),
+    );
   }
 
   async #backUp(signal: AbortSignal): Promise<void> {
@@ -181,7 +184,7 @@ export class BackupSchedule implements BackupStats {
     await this.#change({ succeededMs: timeMs, triedMs: 0, attempts: 0 });
     log("info", "backup saved and verified", { file: storage.locate(name), revision, bytes });
     await this.#removeOld(name, signal).catch((error: unknown) => {
-      if (!signal.aborted) log("warn", "cannot delete old backups", { error: textOf(error) });
+      if (!signal.aborted) log("warn", "cannot delete old backups", { error: errorMessage(error) });
     });
   }
 
@@ -218,8 +221,6 @@ export class BackupSchedule implements BackupStats {
 }
 
 const newSeries = (): string => randomBytes(4).toString("hex");
-
-const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 /** All chunks of an iterator from which the first has been taken. */
 async function* resumed(first: IteratorResult<Uint8Array>, rest: AsyncIterator<Uint8Array>): AsyncIterable<Uint8Array> {

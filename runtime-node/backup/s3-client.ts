@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
 import { QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { causeOf, describeRefusal, textOf } from "./aws-responses.ts";
+import { causeOf, describeRefusal, readLimitedText } from "./aws-responses.ts";
 import { type Credentials, findCredentials } from "./s3-credentials.ts";
 
 /** Time for sending a request, and for each chunk of a response. A part of 8 MiB needs 0.6 Mbit/s. */
@@ -68,7 +68,7 @@ export class S3Client {
   /** Sends a request whose response is short. @throws QuorateError `notFound` or `unavailable` */
   async call(request: S3Request): Promise<{ readonly headers: Headers; readonly text: string }> {
     const { headers, chunks } = await this.#send(request);
-    const text = await textOf(chunks);
+    const text = await readLimitedText(chunks);
     // The completion of a multipart upload can fail after the status 200 has been sent.
     if (text.includes("<Error>")) throw this.#refusal(request, 200, text);
     return { headers, text };
@@ -87,7 +87,7 @@ export class S3Client {
         if (reply.status < 300) return reply;
         isTemporary = reply.status >= 500 || reply.status === 429;
         if (reply.status === 400 || reply.status === 403) this.#credentials.invalidate?.();
-        throw this.#refusal(request, reply.status, await textOf(reply.chunks));
+        throw this.#refusal(request, reply.status, await readLimitedText(reply.chunks));
       } catch (error) {
         const delayMs = this.#retryMs[attempt];
         if (!isTemporary || delayMs === undefined || request.signal?.aborted === true) throw error;

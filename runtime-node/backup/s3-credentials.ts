@@ -5,7 +5,7 @@
 import { readFile } from "node:fs/promises";
 import { QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { causeOf, describeRefusal, elementsIn, textOf } from "./aws-responses.ts";
+import { causeOf, describeRefusal, elementsIn, readLimitedText } from "./aws-responses.ts";
 
 /** A temporary key is replaced this long before it expires, which allows for clock skew and slow requests. */
 const REFRESH_MS = 5 * 60_000;
@@ -114,7 +114,7 @@ async function assumeRole({ url, tokenFile, role, session }: WebIdentity, signal
     redirect: "manual", // the token goes only to the configured address
     signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
   }).catch(fail);
-  const text = response.body === null ? "" : await textOf(response.body).catch(fail);
+  const text = response.body === null ? "" : await readLimitedText(response.body).catch(fail);
   if (!response.ok) throw failure(describeRefusal(response.status, text.replaceAll(token, "[token]")));
   const field = (name: string): string => {
     const value = elementsIn(text, name)[0]?.trim();

@@ -10,10 +10,10 @@ import { signingOf } from "./signed-tokens.ts";
  * @throws ConfigError for an unusable `--auth-token`
  */
 export function sharedSettingsOf(settings: Settings): SharedSettings {
-  return Object.fromEntries(SHARED_SETTINGS.map((name) => [name, textOf(name, settings[name])]));
+  return Object.fromEntries(SHARED_SETTINGS.map((name) => [name, normalizeSetting(name, settings[name])]));
 }
 
-function textOf(name: SettingName, value: unknown): string {
+function normalizeSetting(name: SettingName, value: unknown): string {
   if (value === undefined) return "";
   if (name === "trusted-issuers") return `issuers with the hash ${hashOf(JSON.stringify(value))}`;
   if (Array.isArray(value)) return [...new Set<string>(value)].toSorted().join();

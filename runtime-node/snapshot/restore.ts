@@ -88,7 +88,7 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
   if (self === undefined || !sameUrls(self.peerUrls, options.peerUrls)) {
     const sourceOf = (setting: SettingName): string => options.sources?.get(setting) ?? `--${setting}`;
     const wanted = `${name} at ${options.peerUrls.join(",")} (${sourceOf("name")}, ${sourceOf("initial-advertise-peer-urls")})`;
-    const message = `${sourceOf("initial-cluster")} has no member ${wanted}; its members are ${textOf(initialCluster)}`;
+    const message = `${sourceOf("initial-cluster")} has no member ${wanted}; its members are ${formatMembers(initialCluster)}`;
     throw new QuorateError("invalidArgument", "notMember", message);
   }
   const directory = resolve(options.directory);
@@ -161,7 +161,7 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
   const bumpRevision = options.bumpRevision ?? (isOfEtcd ? 0 : BUMP_REVISION_DEFAULT);
   const change = raisedRevision(header.revision, bumpRevision);
 
-  const inputs = [options.token, contentHash, bumpRevision, textOf(initialCluster), ...(options.drill === true ? ["drill"] : [])];
+  const inputs = [options.token, contentHash, bumpRevision, formatMembers(initialCluster), ...(options.drill === true ? ["drill"] : [])];
   const { commands, notices } = planClusterJobs(saved, options.drill === true, await sha256(inputs.join("\n")));
   const token = [...inputs, ...commands.map((command) => JSON.stringify(command))].join("\n");
   const members = initialCluster.map(({ name: called, peerUrls }) => ({
@@ -202,7 +202,7 @@ async function refuseUsed(directory: string, source: string): Promise<void> {
 }
 
 /** The members as text, independent of their order. */
-function textOf(members: readonly NamedMember[]): string {
+function formatMembers(members: readonly NamedMember[]): string {
   return members
     .flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`))
     .toSorted()

@@ -63,7 +63,7 @@ export async function* downloadSnapshot(access: Access): AsyncGenerator<Buffer, 
   } catch (error) {
     if (isQuorateError(error)) throw error;
     const after = received === 0 ? "" : ` after ${received} bytes`;
-    const message = `no snapshot from ${endpoint}${after}: ${signal?.aborted === true ? "it was interrupted" : textOf(error)}`;
+    const message = `no snapshot from ${endpoint}${after}: ${signal?.aborted === true ? "it was interrupted" : describeDownloadError(error)}`;
     throw new QuorateError("unavailable", "snapshotFailed", message, { endpoint, received }, { cause: error });
   }
 }
@@ -155,8 +155,8 @@ async function textUpTo(reply: IncomingMessage, charactersMax: number): Promise<
 }
 
 /** After several addresses failed, Node's error has no message of its own. */
-function textOf(error: unknown): string {
-  if (error instanceof AggregateError) return error.errors.map(textOf).join("; ");
+function describeDownloadError(error: unknown): string {
+  if (error instanceof AggregateError) return error.errors.map(describeDownloadError).join("; ");
   if (!(error instanceof Error)) return String(error);
   return error.message === "aborted" ? "the connection was lost" : error.message;
 }

@@ -63,9 +63,9 @@ test(
       },
     );
 
-    const textOf = (...path: string[]): string => readFileSync(join(home, ...path), "latin1");
-    expect(textOf("before.txt").match(/"key":/g)).toHaveLength(4);
-    expect(textOf("after.txt")).toBe(textOf("before.txt"));
+    const readLatin1 = (...path: string[]): string => readFileSync(join(home, ...path), "latin1");
+    expect(readLatin1("before.txt").match(/"key":/g)).toHaveLength(4);
+    expect(readLatin1("after.txt")).toBe(readLatin1("before.txt"));
     const used = [...printed.matchAll(/^using s3:\/\/backups\/drill\/(.*)$/gm)].map(([, name]) => name!);
     expect([used.length, new Set(used).size]).toEqual([3, 1]);
     expect(printed).toContain("namespace orders: revision 1000002, 1 key");
@@ -74,7 +74,7 @@ test(
     const stored = readdirSync(join(home, "storage/backups/drill")).filter((name) => parseName(name) !== undefined);
     expect(stored).toContain(used[0]);
     expect(new Set(stored.map((name) => parseName(name)!.series)).size).toBe(2);
-    for (const name of stored) expect(textOf("storage/backups/drill", name)).toMatch(/^age-encryption\.org\/v1\n/);
+    for (const name of stored) expect(readLatin1("storage/backups/drill", name)).toMatch(/^age-encryption\.org\/v1\n/);
     for (const name of ["a", "b", "c"]) expect(readdirSync(join(home, `${name}.data`))).not.toContain("restore.part");
   },
 );

@@ -47,7 +47,7 @@ export class GrpcBridge {
     const metadata = new Metadata();
     if (request.headers.authorization !== undefined) metadata.set("token", request.headers.authorization);
     if (method.requestStream || method.responseStream) return this.#stream(method, metadata, request, response);
-    const text = await textOf(request);
+    const text = await readBody(request);
     const hungUp = new AbortController();
     response.once("close", () => hungUp.abort());
     const { reply, ...outcome } = await this.#gateway.unary(method, jsonOf(text), metadata, hungUp.signal);
@@ -88,7 +88,7 @@ export class GrpcBridge {
   }
 }
 
-async function textOf(request: IncomingMessage): Promise<string> {
+async function readBody(request: IncomingMessage): Promise<string> {
   let text = "";
   request.setEncoding("utf8");
   for await (const chunk of request as AsyncIterable<string>) text += chunk;

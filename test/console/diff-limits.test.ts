@@ -4,8 +4,8 @@ import { diffPreview } from "../../console/parts/editor/bounded-diff.ts";
 import { withBreaksOf } from "../../console/parts/editor/line-breaks.ts";
 import { merge, mergedText } from "../../console/parts/editor/merge.ts";
 
-const textOf = (length: number, line: (at: number) => string): string => Array.from({ length }, (_, at) => `${line(at)}\n`).join("");
-const numbered = (length: number, prefix: string): string => textOf(length, (at) => `${prefix}${at}`);
+const joinLines = (length: number, line: (at: number) => string): string => Array.from({ length }, (_, at) => `${line(at)}\n`).join("");
+const numbered = (length: number, prefix: string): string => joinLines(length, (at) => `${prefix}${at}`);
 
 /** Advances the clock by `stepMs` whenever it is read. */
 function stepClock(stepMs: number): void {

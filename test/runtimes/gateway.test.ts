@@ -27,7 +27,7 @@ const AS_GATEWAY = { "x-service": "orders" };
 const COOKIES = ["a=1; Expires=Fri, 01 Jan 2100 00:00:00 GMT", "b=2; HttpOnly"];
 
 /** Reads a response as a browser does. */
-async function textOf(response: Response): Promise<string> {
+async function readDecompressed(response: Response): Promise<string> {
   const isCompressed = !FETCH_DECODES_ZSTD && response.headers.get("content-encoding") === "zstd";
   return isCompressed ? zstdDecompressSync(await response.bytes()).toString() : response.text();
 }
@@ -108,7 +108,7 @@ for (const name of [...RUNTIME_NAMES, "workerd"] as const) {
         ["always", { ...direct, range: "bytes=0-" }],
       ] as const) {
         const response = await fetch(`${gateway.url}/${route}/${encoding}`, { headers });
-        expect((await textOf(response).catch(String)) === BODY, `${route} ${JSON.stringify(headers)}`).toBe(true);
+        expect((await readDecompressed(response).catch(String)) === BODY, `${route} ${JSON.stringify(headers)}`).toBe(true);
         expect(response.headers.getSetCookie()).toEqual(COOKIES);
       }
     });

@@ -27,7 +27,7 @@ function counting(id: string): (request: Request) => Promise<Response> {
 
 const forward = (init: RequestInit = {}, options: ServiceFetchOptions = {}): Promise<Response> =>
   client.q.services.fetch("api", { gateway: true, zone: "eu", ...options })(new Request("https://shop.test/a/b", init));
-const textOf = (call: Promise<Response>): Promise<string> => store.run(call.then((response) => response.text()));
+const readBody = (call: Promise<Response>): Promise<string> => store.run(call.then((response) => response.text()));
 
 const NO_COMPRESSION = { "accept-encoding": "identity;q=1" };
 const CLAIMED = {
@@ -50,7 +50,7 @@ test.each([
   [false, CLAIMED],
 ])("the forwarded headers with gateway: %j", async (gateway, expected) => {
   store.serve(NEAR, ({ headers }) => Response.json(Object.fromEntries(headers)));
-  expect(JSON.parse(await textOf(forward({ headers: CLAIMED }, { gateway })))).toEqual({ ...expected, ...(gateway && NO_COMPRESSION) });
+  expect(JSON.parse(await readBody(forward({ headers: CLAIMED }, { gateway })))).toEqual({ ...expected, ...(gateway && NO_COMPRESSION) });
 });
 
 test.each([
@@ -79,7 +79,7 @@ test("a redirect to another name of the instance's own machine stays at the gate
 
 test("a call with only a path names no public host", async () => {
   store.serve(NEAR, ({ headers }) => Response.json(Object.fromEntries(headers)));
-  expect(await textOf(client.q.services.fetch("api", { gateway: true, zone: "eu" })("/a"))).toBe(JSON.stringify(NO_COMPRESSION));
+  expect(await readBody(client.q.services.fetch("api", { gateway: true, zone: "eu" })("/a"))).toBe(JSON.stringify(NO_COMPRESSION));
 });
 
 test("a gateway answers 503 without a list or an instance, and 502 without a response", async () => {
@@ -110,7 +110,7 @@ describe("a streamed upload", () => {
     const { source, call } = startUpload();
     source.enqueue(new Uint8Array(5));
     source.close();
-    expect(await textOf(call)).toBe(`far ${LARGE + 5}`);
+    expect(await readBody(call)).toBe(`far ${LARGE + 5}`);
   });
 
   test("goes nowhere else once its start is gone", async () => {
@@ -129,7 +129,7 @@ describe("a streamed upload", () => {
     source.enqueue(new Uint8Array(1));
     source.close();
     await expect(store.run(call)).rejects.toThrow("Content-Length");
-    expect(await textOf(forward({ method: "POST" }))).toBe("near 0");
+    expect(await readBody(forward({ method: "POST" }))).toBe("near 0");
   });
 
   test.each([
@@ -141,7 +141,7 @@ describe("a streamed upload", () => {
     const callers = new AbortController();
     const calls = Promise.allSettled([1, 2, 3].map(() => startUpload({ signal: callers.signal }).call));
     await store.advance(1_500);
-    expect(await textOf(forward({ method: "POST" }))).toBe(expected);
+    expect(await readBody(forward({ method: "POST" }))).toBe(expected);
     callers.abort();
     expect((await store.run(calls)).map(({ status }) => status)).toEqual(["rejected", "rejected", "rejected"]);
   });
@@ -152,7 +152,7 @@ describe("a streamed upload", () => {
       { gateway: false, fetch: (_, { body }) => Response.json(body instanceof ArrayBuffer) },
     );
     source.close();
-    expect(await textOf(call)).toBe("true");
+    expect(await readBody(call)).toBe("true");
   });
 });
 
@@ -168,16 +168,16 @@ test("the test store follows redirects, and leaves other addresses to the global
   const real = vi.spyOn(globalThis, "fetch").mockResolvedValue(new Response("real"));
   onTestFinished(() => real.mockRestore());
   store.serve(NEAR, () => Response.redirect(FAR));
-  expect(await textOf(forward({}, { gateway: false }))).toBe("far 0");
+  expect(await readBody(forward({}, { gateway: false }))).toBe("far 0");
   await store.run(client.q.services.announce("other", "a", { url: "http://other.test" }));
-  expect(await textOf(client.q.services.fetch("other")("/"))).toBe("real");
+  expect(await readBody(client.q.services.fetch("other")("/"))).toBe("real");
 });
 
 describe("a request in a proxy, as a route handler of Next.js gets it", () => {
   const proxied = (request: Request): Request => new Proxy(request, { get: (target, name) => Reflect.get(target, name) as unknown });
   const order = (): Request => new Request("https://shop.test/orders?a=1", { method: "POST", headers: { cookie: "c" }, body: "tea" });
   const send = (request: Request, init?: RequestInit): Promise<string> =>
-    textOf(client.q.services.fetch("api", { gateway: true, zone: "eu" })(proxied(request), init));
+    readBody(client.q.services.fetch("api", { gateway: true, zone: "eu" })(proxied(request), init));
   beforeEach(() => {
     store.serve(NEAR, async (got) => new Response(`${got.method} ${got.url} ${got.headers.get("cookie")} ${await got.text()}`));
   });

@@ -19,7 +19,7 @@ interface ChartProps {
   readonly times: readonly number[];
   readonly series: readonly Series[];
   /** Formats a value for display. */
-  readonly textOf: (value: number) => string;
+  readonly formatValue: (value: number) => string;
 }
 
 const WIDTH = 400;
@@ -33,14 +33,14 @@ const STEP = 0.05;
 /** Position of the pointer in a chart, from 0 (left) to 1 (right). undefined: outside. */
 const pointed = signal<number | undefined>(undefined);
 
-export function Chart({ title, times, series, textOf }: ChartProps) {
+export function Chart({ title, times, series, formatValue }: ChartProps) {
   const largest = Math.max(0, ...series.flatMap(({ values }) => values.filter((value) => value !== undefined)));
   const end = times.at(-1) ?? 0;
   const span = Math.min(RETENTION_MS, Math.max(SPAN_MIN_MS, end - (times[0] ?? 0)));
   const x = (ms: number): number => WIDTH * (1 - (end - ms) / span);
   const y = (value: number): number => HEIGHT - 2 - (largest === 0 ? 0 : (value * (HEIGHT - 4)) / largest);
   const at = pointed.value === undefined ? times.length - 1 : nearest(times, end - span * (1 - pointed.value));
-  const labels = series.map(({ name, values }) => ({ name, text: values[at] === undefined ? "–" : textOf(values[at]) }));
+  const labels = series.map(({ name, values }) => ({ name, text: values[at] === undefined ? "–" : formatValue(values[at]) }));
   const summary = labels.map(({ name, text }) => `${name} ${text}`.trim()).join(", ");
   return (
     <figure class="chart" data-chart={title}>
@@ -56,7 +56,7 @@ export function Chart({ title, times, series, textOf }: ChartProps) {
         viewBox={`0 0 ${WIDTH} ${HEIGHT}`}
         preserveAspectRatio="none"
         role="img"
-        aria-label={`${title}: ${summary}, maximum ${textOf(largest)}`}
+        aria-label={`${title}: ${summary}, maximum ${formatValue(largest)}`}
         onPointerMove={({ offsetX, currentTarget }) => (pointed.value = offsetX / currentTarget.clientWidth)}
         onPointerLeave={() => (pointed.value = undefined)}
         tabIndex={0}
@@ -77,7 +77,7 @@ export function Chart({ title, times, series, textOf }: ChartProps) {
       </svg>
       <p aria-hidden="true">
         <small>{duration(Math.round(span / 1_000))} ago</small>
-        <small>{times.length === 0 ? "" : `max ${textOf(largest)}`}</small>
+        <small>{times.length === 0 ? "" : `max ${formatValue(largest)}`}</small>
         <small>{pointed.value === undefined ? "now" : `${duration(Math.round((end - (times[at] ?? end)) / 1_000))} ago`}</small>
       </p>
     </figure>

@@ -41,10 +41,10 @@ function ChartsOf({ at }: { readonly at: string }) {
     <>
       {error !== undefined && <Failure error={error} />}
       <div class="charts">
-        <Chart title="Requests" times={times} series={[of("", "requests")]} textOf={perSecond} />
-        <Chart title="Response time" times={times} series={[of("p50", "requestP50"), of("p99", "requestP99")]} textOf={milliseconds} />
-        <Chart title="Log entries applied" times={times} series={[of("", "writes")]} textOf={perSecond} />
-        <Chart title="Disk sync duration" times={times} series={[of("p50", "syncP50"), of("p99", "syncP99")]} textOf={milliseconds} />
+        <Chart title="Requests" times={times} series={[of("", "requests")]} formatValue={perSecond} />
+        <Chart title="Response time" times={times} series={[of("p50", "requestP50"), of("p99", "requestP99")]} formatValue={milliseconds} />
+        <Chart title="Log entries applied" times={times} series={[of("", "writes")]} formatValue={perSecond} />
+        <Chart title="Disk sync duration" times={times} series={[of("p50", "syncP50"), of("p99", "syncP99")]} formatValue={milliseconds} />
       </div>
     </>
   );

@@ -4,10 +4,10 @@ import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { v3Read, send } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, percentOf, textOf } from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, percentOf, decodeIfUtf8 } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { Difference } from "../editor/difference.tsx";
-import { textOf as messageOf } from "../failure.tsx";
+import { failureMessage } from "../failure.tsx";
 import { Table } from "../table.tsx";
 
 const AT_A_TIME = 10;
@@ -82,7 +82,7 @@ export function KeyHistory({ name, newest, asOf, onRestore }: HistoryProps) {
   );
 }
 
-const inWords = ({ value = "" }: KeyValueMessage): string => textOf(bytesOf(value)) ?? value;
+const inWords = ({ value = "" }: KeyValueMessage): string => decodeIfUtf8(bytesOf(value)) ?? value;
 
 /** @param before previous version, for the difference. undefined: not loaded */
 function Version({ kv, before }: { readonly kv: KeyValueMessage; readonly before: KeyValueMessage | undefined }) {
@@ -125,7 +125,7 @@ async function loadEarlier(name: Bytes, before: number, last: KeyValueMessage | 
     return { versions, end: "" };
   } catch (error) {
     const isGone = isQuorateError(error) && error.reason === "compacted";
-    return { versions, end: isGone ? "Earlier versions were removed by compaction." : messageOf(error) };
+    return { versions, end: isGone ? "Earlier versions were removed by compaction." : failureMessage(error) };
   }
 }
 

@@ -3,7 +3,7 @@ import { signal as valueSignal } from "@preact/signals";
 import { v3Read, isLeaderless, send } from "../../api.ts";
 import { Link } from "../../router.tsx";
 import { token } from "../../state.ts";
-import { textOf } from "../failure.tsx";
+import { failureMessage } from "../failure.tsx";
 import { usePoll } from "../poll.ts";
 import { duration } from "../units.ts";
 
@@ -58,7 +58,7 @@ export function LeaseLink({ id }: { readonly id: string }) {
 
 export function LeaseCountdown({ id }: { readonly id: string }) {
   const { value, error } = usePoll((over) => cachedLeaseStatus(id, over), EVERY_MS, id);
-  if (value === undefined) return <span>{error === undefined ? "…" : textOf(error)}</span>;
+  if (value === undefined) return <span>{error === undefined ? "…" : failureMessage(error)}</span>;
   return <RemainingTtl status={value} />;
 }
 

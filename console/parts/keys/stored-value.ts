@@ -3,7 +3,7 @@ import { useMemo, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { type ApiCall, send, v3Read } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, textOf } from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, decodeIfUtf8 } from "../../key-value.ts";
 import { inField, withBreaksOf } from "../editor/line-breaks.ts";
 import type { EditedText } from "../editor/long-text.ts";
 import type { Polled } from "../poll.ts";
@@ -36,7 +36,7 @@ export interface StoredValue {
 }
 
 export function editableOf(bytes: Bytes): EditableValue {
-  const stored = textOf(bytes);
+  const stored = decodeIfUtf8(bytes);
   return stored === undefined ? { form: "base64", text: base64Of(bytes) } : { form: "text", text: inField(stored), stored };
 }
 

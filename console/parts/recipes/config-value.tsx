@@ -5,7 +5,7 @@ import { Action, Confirm } from "../action.tsx";
 import { Code, CodeField } from "../code.tsx";
 import { Changes } from "../editor/difference.tsx";
 import { drafts, setDraft } from "../editor/drafts.ts";
-import { Failure, textOf as messageOf } from "../failure.tsx";
+import { Failure, failureMessage } from "../failure.tsx";
 import { FormatButton } from "../editor/format-button.tsx";
 import { isJson, spacedJson } from "../format.ts";
 import { asYaml, jsonOf } from "./yaml-conversion.ts";
@@ -47,7 +47,7 @@ function useText(json: string, notation: Notation): string {
     if (notation !== "yaml") return;
     asYaml(json).then(
       (text) => setYaml({ of: json, text }),
-      (error: unknown) => toast("failed", `Cannot show YAML: ${messageOf(error)}`), // the package could not be loaded
+      (error: unknown) => toast("failed", `Cannot show YAML: ${failureMessage(error)}`), // the package could not be loaded
     );
   }, [json, notation]);
   return notation === "yaml" && yaml.of === json ? yaml.text : json;

@@ -5,7 +5,7 @@ import { asCurl, send } from "../../api.ts";
 import { readOnly } from "../../state.ts";
 import { CopyCurl } from "../action.tsx";
 import { Dialog } from "../dialog.tsx";
-import { Failure, textOf } from "../failure.tsx";
+import { Failure, failureMessage } from "../failure.tsx";
 import { inText } from "../name.tsx";
 import { toast } from "../toasts.tsx";
 import { counted } from "../units.ts";
@@ -54,7 +54,7 @@ function Question({ names, isStillExpired, onClose }: QuestionProps) {
     const { removed, failed, error } = await removeEach(names, isStillExpired);
     if (removed > 0 || failed.length === 0) toast("done", `Removed ${counted(removed, "expired service")}.`);
     if (failed.length === 0) onClose();
-    else setState({ isBusy: false, error: new Error(`Could not remove ${namesText(failed)}: ${textOf(error)}`) });
+    else setState({ isBusy: false, error: new Error(`Could not remove ${namesText(failed)}: ${failureMessage(error)}`) });
   };
   return (
     <Dialog title={`Remove ${counted(names.length, "expired service")}?`} onClose={onClose}>

@@ -1,6 +1,6 @@
 /** The values of a configuration namespace, read from its keys. */
 import { nameOfSegment } from "../../../core/recipes/names.ts";
-import { shown, textOf } from "../../key-value.ts";
+import { shown, decodeIfUtf8 } from "../../key-value.ts";
 import { isJson, spacedJson } from "../format.ts";
 import type { StoredKey } from "../keys/use-keys.ts";
 
@@ -18,7 +18,7 @@ export function valuesIn(prefix: string, keys: readonly Pick<StoredKey, "key" | 
   return keys.flatMap(({ key, value, revision }) => {
     const name = nameIn(prefix, key);
     if (name === undefined) return [];
-    const text = textOf(value);
+    const text = decodeIfUtf8(value);
     const isValid = text !== undefined && isJson(text);
     return [{ key: name, text: isValid ? text : shown(value), isJson: isValid, revision: Number(revision) }];
   });

@@ -3,6 +3,7 @@
  * check also has its own path (`/readyz/linearizable_read`). `?verbose` and `?exclude=NAME` are supported.
  * Source: etcd documentation, "Monitoring etcd".
  */
+import { errorMessage } from "../../is-error.ts";
 import { ZERO, type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { readOf } from "../../recipes/requests.ts";
@@ -138,11 +139,9 @@ async function unhealthyBecause(member: Member, excluded: readonly string[], ser
     // In etcd, a new voter serves every call once it is healthy.
     return !serializable && isJoining(member) ? "NOT PROMOTED YET" : undefined;
   } catch (error) {
-    return `RANGE ERROR:${textOf(error)}`;
+    return `RANGE ERROR:${errorMessage(error)}`;
   }
 }
-
-const textOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 async function report(
   member: Member,
@@ -165,7 +164,7 @@ async function report(
       failed = true;
       count.isPassed = false;
       count.failed++;
-      text += `[-]${name} failed: ${textOf(error)}\n`;
+      text += `[-]${name} failed: ${errorMessage(error)}\n`;
     }
   }
   if (failed) return { ...textPage(503, ""), body: utf8Encode(text + "\n") };

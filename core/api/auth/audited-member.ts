@@ -113,7 +113,7 @@ export class AuditedMember extends ForwardingMember implements RequestAudit {
       (lease) => someKeysOf(this.#unrestricted.lease(lease), KEYS_MAX),
       (need, range) => {
         if (need !== "write" || keys.length >= KEYS_MAX || bytes >= KEY_BYTES_MAX) return;
-        keys.push(textOf(range));
+        keys.push(decodeRange(range));
         bytes += range.key.length + range.end.length;
       },
     );
@@ -159,8 +159,8 @@ export function operationOf(body: CommandBody): string {
 /** What is granted or revoked. Fields are picked by name, because other changes contain password hashes, tokens and keys. */
 function grantOf(change: AuthChange): Partial<Written> {
   if (change.op === "userGrant" || change.op === "userRevoke") return { role: change.role };
-  if (change.op === "roleGrant") return { permission: change.permission.type, keys: [textOf(change.permission)] };
-  return change.op === "roleRevoke" ? { keys: [textOf(change)] } : {};
+  if (change.op === "roleGrant") return { permission: change.permission.type, keys: [decodeRange(change.permission)] };
+  return change.op === "roleRevoke" ? { keys: [decodeRange(change)] } : {};
 }
 
 /** Whether an error is due to the client's credentials or permissions. */
@@ -175,7 +175,7 @@ function branchOf(body: CommandBody, result: unknown): CommandBody {
   return succeeded ? { ...body, failure: [] } : { ...body, success: [], extras: undefined };
 }
 
-function textOf({ key, end }: KeyRange): string | readonly [string, string] {
+function decodeRange({ key, end }: KeyRange): string | readonly [string, string] {
   return end === EMPTY ? utf8Decode(key) : [utf8Decode(key), utf8Decode(end)];
 }
 

@@ -11,7 +11,7 @@ import type { ApiReply, ApiRequest } from "../http/exchange.ts";
 import { readPeerUrls } from "../peer-urls.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { innerValue, kindOf } from "../v3/codec/json-exact.ts";
-import { type JsonTree, textOf } from "../v3/codec/json-tree.ts";
+import { type JsonTree, decodeJsonString } from "../v3/codec/json-tree.ts";
 import { jsonString } from "./json.ts";
 import { CORS, methodNotAllowed } from "./replies.ts";
 
@@ -151,7 +151,7 @@ function urlsIn(body: Bytes): readonly string[] {
     urls = (value === "null" ? [] : (value as JsonTree[])).map((item) => {
       if (item === "null") return "";
       if (kindOf(item) !== "string") throw refuse(item, "string");
-      return textOf(item as string);
+      return decodeJsonString(item as string);
     });
   }
   return urls;

@@ -26,7 +26,7 @@ export class UnsafeValueError extends Error {
 }
 
 /** Returns the text of a value. @throws UnsafeValueError for lists and objects */
-export function textOf(value: unknown): string {
+export function scalarText(value: unknown): string {
   if (typeof value !== "object" || value instanceof JsonText) return String(value);
   // Large numbers are objects too, and serialise with their original digits.
   const json = JSON.stringify(value);
@@ -39,7 +39,7 @@ const PLAIN = /^([\p{L}\p{N}_.:/@%+,=-]+|\[[\da-f:.]+\](:\d+)?)$/iu;
 
 /** Inserts a value where no escaping is possible. @param where continues "has characters that …" @throws UnsafeValueError */
 export function plainOnly(value: unknown, where: string): string {
-  const text = textOf(value);
+  const text = scalarText(value);
   if (PLAIN.test(text)) return text;
   throw new UnsafeValueError(value, text === "" ? "is empty, which needs quotes around it" : `has characters that ${where}`);
 }
@@ -48,7 +48,7 @@ export function plainOnly(value: unknown, where: string): string {
 export const intoText: Insert = (text, values) =>
   text.replaceAll(MARK, (_, number: string) => {
     const value = values[Number(number)];
-    const written = textOf(value);
+    const written = scalarText(value);
     // oxlint-disable-next-line no-control-regex
     if (/[\0-\x08\x0a-\x1f\x7f]/.test(written)) throw new UnsafeValueError(value, "has a line break or another control character");
     return written;

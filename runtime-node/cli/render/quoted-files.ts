@@ -1,6 +1,6 @@
 /** Escaping for formats with quoted words: nginx, HAProxy, shell, .env and TOML. */
 import { parseExactly } from "../../../core/exact-json.ts";
-import { BEGIN, END, type Insert, UnsafeValueError, plainOnly, textOf } from "./escaping.ts";
+import { BEGIN, END, type Insert, UnsafeValueError, plainOnly, scalarText } from "./escaping.ts";
 import { JsonText } from "./json-text.ts";
 
 interface QuotingContext {
@@ -61,7 +61,7 @@ function inserter({ between, onlyFirst, escapes, unclear, write }: Language): In
 }
 
 function inComment(value: unknown): string {
-  const text = textOf(value);
+  const text = scalarText(value);
   if (/[\r\n\0]/.test(text)) throw new UnsafeValueError(value, "has a line break, which would end the comment");
   return text;
 }
@@ -84,7 +84,7 @@ export const intoNginx: Insert = inserter({
   onlyFirst: "\"'#",
   escapes: "\"'",
   write(value, { inside, word }) {
-    const text = textOf(value);
+    const text = scalarText(value);
     refuse(value, text, /\$/, "has a dollar sign, which begins a variable of nginx even in quotes");
     refuseLineBreaks(value, text);
     if (/^["']?$/.test(word)) refuse(value, text, /^~/, "begins with ~, which makes it a regular expression");
@@ -97,7 +97,7 @@ export const intoHaproxy: Insert = inserter({
   onlyFirst: "",
   escapes: '"',
   write(value, { inside, word }) {
-    const text = textOf(value);
+    const text = scalarText(value);
     refuse(value, text, /%/, "has a percent sign, which begins a variable of HAProxy even in quotes");
     refuseLineBreaks(value, text);
     if (word === "") refuse(value, text, /^-/, "begins with -, which makes it an option");
@@ -119,7 +119,7 @@ export const intoShell: Insert = inserter({
   // Here-documents, and substitutions that have quotes, values or further substitutions in them.
   unclear: new RegExp(`<<|\`|\\$'|\\(\\(|\\$\\((?![^()"'\`\\\\#${BEGIN}]*\\))|\\$\\{(?!\\w+\\})`),
   write(value, { inside, isClear }) {
-    const text = textOf(value);
+    const text = scalarText(value);
     refuse(value, text, /\0/, "has a zero byte");
     if (!isClear) return plainOnly(value, "are not safe after a here-document or substitution: write it to an .env file, and read that");
     if (inside === '"') return text.replaceAll(/[\\"$`]/g, "\\$&");
@@ -134,7 +134,7 @@ export const intoVariables: Insert = inserter({
   onlyFirst: "\"'#",
   escapes: '"',
   write(value, { inside, word, next }) {
-    const text = textOf(value);
+    const text = scalarText(value);
     const fits = { '"': !/["\\$`\r\0]/.test(text), "'": !/['\r\0]|\\\\|\\$/.test(text) };
     if (inside === '"' || inside === "'") {
       if (fits[inside]) return text;
@@ -154,7 +154,7 @@ export const intoToml: Insert = inserter({
   escapes: '"',
   write(value, { inside, word, next }) {
     if (inside === "" && word === "" && /^[\s,\]}]?$/.test(next)) return tomlValue(dataIn(value), value);
-    const text = textOf(value);
+    const text = scalarText(value);
     if (inside === "") return plainOnly(value, "TOML needs quotes for");
     if (inside === '"') return tomlValue(text, value).slice(1, -1);
     // oxlint-disable-next-line no-control-regex
@@ -165,7 +165,7 @@ export const intoToml: Insert = inserter({
 
 /** A value as plain JSON data. An object from the filter `json` stays text: JSON objects are not TOML, and programs read them from strings. */
 function dataIn(value: unknown): unknown {
-  return value instanceof JsonText && !textOf(value).startsWith("{") ? value.decoded() : parseExactly(JSON.stringify(value));
+  return value instanceof JsonText && !scalarText(value).startsWith("{") ? value.decoded() : parseExactly(JSON.stringify(value));
 }
 
 /** Writes JSON data on one line, with objects as inline tables. @param whole the value to name in errors @throws UnsafeValueError */

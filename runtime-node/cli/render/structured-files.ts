@@ -1,6 +1,6 @@
 /** Escaping for YAML, JSON, XML and HTML. */
 import { type Scalar, parseAllDocuments, visit } from "yaml";
-import { BEGIN, type Insert, MARK, UnsafeValueError, plainOnly, textOf } from "./escaping.ts";
+import { BEGIN, type Insert, MARK, UnsafeValueError, plainOnly, scalarText } from "./escaping.ts";
 import { JsonText } from "./json-text.ts";
 
 /** Text that is safe without quotes in any position. */
@@ -22,7 +22,7 @@ function intoScalars(text: string, values: readonly unknown[], whole: (value: un
   const filled = (source: string, isPlain: boolean): string => {
     const [mark, number] = [...source.matchAll(MARK)][0]!;
     if (isPlain && mark === source) return whole(values[Number(number)]);
-    const joined = source.replaceAll(MARK, (_, one: string) => textOf(values[Number(one)]));
+    const joined = source.replaceAll(MARK, (_, one: string) => scalarText(values[Number(one)]));
     return isPlain && PLAIN_YAML.test(joined) ? joined : jsonText(joined);
   };
   const scalar = (node: Scalar): void => {
@@ -46,7 +46,7 @@ export const intoYaml: Insert = (text, values) =>
 
 /** JSON is a subset of YAML. */
 export const intoJson: Insert = (text, values) => {
-  const written = intoScalars(text, values, (value) => (value instanceof JsonText ? textOf(value) : jsonText(value)));
+  const written = intoScalars(text, values, (value) => (value instanceof JsonText ? scalarText(value) : jsonText(value)));
   JSON.parse(written);
   return written;
 };
@@ -76,7 +76,7 @@ export const intoMarkup: Insert = (text, values) => {
 };
 
 function entitiesFor(value: unknown): string {
-  const text = textOf(value);
+  const text = scalarText(value);
   // oxlint-disable-next-line no-control-regex
   if (/[\0-\x08\x0b\x0c\x0e-\x1f]/.test(text)) throw new UnsafeValueError(value, "has a control character that XML does not allow");
   if (/^\s*(javascript|vbscript|data):/i.test(text)) throw new UnsafeValueError(value, "would run as a script if used in a link");

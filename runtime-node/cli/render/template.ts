@@ -15,7 +15,7 @@ import {
 } from "liquidjs";
 import { CommandError } from "../exit-codes.ts";
 import { decodeText } from "../../config/saved-text.ts";
-import { BEGIN, END, type Insert, MARK, UnsafeValueError, textOf } from "./escaping.ts";
+import { BEGIN, END, type Insert, MARK, UnsafeValueError, scalarText } from "./escaping.ts";
 import { JsonText } from "./json-text.ts";
 import { type Filter, handleMissingValues } from "./missing-values.ts";
 import { type Data, SOURCE_KINDS, type Source } from "./sources.ts";
@@ -61,10 +61,10 @@ export class Template {
     delete this.#engine.tags["cycle"];
     this.#engine.registerFilter("raw", {
       raw: true,
-      handler: (value: unknown) => textOf(required(value)).replaceAll(NO_CHARACTERS, "\uFFFD"),
+      handler: (value: unknown) => scalarText(required(value)).replaceAll(NO_CHARACTERS, "\uFFFD"),
     });
-    this.#engine.registerFilter("parse_json", (text: unknown) => JSON.parse(textOf(text)) as unknown);
-    const withValues = (text: string): string => text.replaceAll(MARK, (_, number: string) => textOf(this.#values[Number(number)]));
+    this.#engine.registerFilter("parse_json", (text: unknown) => JSON.parse(scalarText(text)) as unknown);
+    const withValues = (text: string): string => text.replaceAll(MARK, (_, number: string) => scalarText(this.#values[Number(number)]));
     this.#engine.registerTag(
       "capture",
       /** Captured text is an ordinary value: filters apply to it, and it is escaped on output. */

@@ -42,7 +42,7 @@ export function variableFor(key: string): string {
     .toUpperCase();
 }
 
-const textOf = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
+const stringOrJson = (value: unknown): string => (typeof value === "string" ? value : JSON.stringify(value));
 
 /** @throws UnusableSettings */
 export function settingsFor(data: Data, wanted: Wanted): ProgramSettings {
@@ -64,7 +64,7 @@ export function settingsFor(data: Data, wanted: Wanted): ProgramSettings {
 
     const keepsInherited = wanted.environment[name] !== undefined && wanted.kept?.includes(name) === true;
     if (keepsInherited) continue;
-    const content = isBinary ? BinaryValue.contentOf(value) : textOf(value);
+    const content = isBinary ? BinaryValue.contentOf(value) : stringOrJson(value);
     checkSetting({ key, name, content, isFile }, wanted);
     if (isFile) files[name] = content;
     else variables[name] = content.toString();

@@ -12,14 +12,14 @@ const errInvalid = (field: string, why: string): QuorateError => errBadField(fie
 /** @param field names the input in errors @returns undefined for empty input @throws QuorateError badField */
 export function parseJson(text: Bytes, field: string): unknown {
   if (text === EMPTY) return undefined;
-  const decoded = textOf(text, field);
+  const decoded = requireUtf8(text, field);
   if (isNestedDeeper(decoded, NESTING_MAX)) throw errTooDeep(field);
   return parsed(decoded, field);
 }
 
 /** Like `parseJson`, but incremental, for large input. */
 export function* parseJsonInSteps(text: Bytes, field: string): Steps<unknown> {
-  const decoded = textOf(text, field);
+  const decoded = requireUtf8(text, field);
   const shape = yield* shapeOf(decoded, NESTING_MAX);
   if (shape.depth > NESTING_MAX) throw errTooDeep(field);
   if (!shape.isDense) return parsed(decoded, field);
@@ -59,7 +59,7 @@ export function* isJson(text: string): Steps<boolean> {
  * become U+FFFD. Source: RFC 8259 section 8.1
  * @throws QuorateError badField
  */
-export function textOf(bytes: Bytes, field: string): string {
+export function requireUtf8(bytes: Bytes, field: string): string {
   const text = utf8Decode(bytes);
   if (/^([^]?\0|\xff\xfe|\xfe\xff)/.test(bytes) || (text.includes("\ufffd") && !bytes.includes("\xef\xbf\xbd")))
     throw errBadField(field, `${field}: must be in UTF-8, but has another encoding`);

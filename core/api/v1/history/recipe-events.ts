@@ -65,13 +65,13 @@ class HolderReader implements RecipeEventReader {
     this.#emit({
       kind: this.#kind,
       name: nameOfSegment(segment),
-      text: this.#textOf(holder, next),
+      text: this.#describeChange(holder, next),
       revision: kv.modRevision,
       range: keysUnder(prefix),
     });
   }
 
-  #textOf(before: KeyValue | undefined, now: KeyValue | undefined): string {
+  #describeChange(before: KeyValue | undefined, now: KeyValue | undefined): string {
     if (before !== undefined && now !== undefined) return `went from ${holderIn(before)} to ${holderIn(now)}`;
     const is = this.#kind === "lock" ? "held" : "led";
     return now === undefined ? `is no longer ${is} by ${holderIn(before!)}` : `is ${is} by ${holderIn(now)}`;

@@ -133,7 +133,7 @@ export class RepeatedRequests {
       return ending;
     }
     if (isRepeated || record !== undefined) return undefined;
-    const text = ending.final && textOf(ending.final, delivery.codec);
+    const text = ending.final && serializeReply(ending.final, delivery.codec);
     if (text !== undefined) return (await this.#recordIfFirst(session, text)) ? ending : undefined;
     // A full store refuses a write without applying it, so it may have missed the record.
     if (isStoreFull(error)) await this.#services.member.readBarrier();
@@ -259,7 +259,7 @@ export class RepeatedRequests {
 
   /** Replaces a claim with the reply, or releases it, in the background. */
   #conclude({ session, codec }: Delivery, claim: Bytes, { final, mayRunAgain }: Ending): void {
-    const text = final && textOf(final, codec);
+    const text = final && serializeReply(final, codec);
     if (text !== undefined || mayRunAgain) void this.#finish(session, claim, text);
     else this.#running.delete(claim);
   }
@@ -310,7 +310,7 @@ function isNoteOf(record: Found | undefined, claim: Bytes): boolean {
 }
 
 /** @returns undefined if the reply is too large for the session table */
-function textOf(reply: ApiReply, codec: Delivery["codec"]): Bytes | undefined {
+function serializeReply(reply: ApiReply, codec: Delivery["codec"]): Bytes | undefined {
   const { status, headers, body } = codec?.encode(reply) ?? reply;
   if (typeof body !== "string") return undefined;
   const text = JSON.stringify({ status, headers, body } satisfies RecordedReply) as Bytes;

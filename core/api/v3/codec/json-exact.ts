@@ -14,7 +14,7 @@ import { fromUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errBadJson } from "../../../errors.ts";
 import { JsonScanner, isSpace } from "../../../json/json-scanner.ts";
-import { type JsonTree, jsonTree, textOf } from "./json-tree.ts";
+import { type JsonTree, jsonTree, decodeJsonString } from "./json-tree.ts";
 import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, zeroOf } from "./message-table.ts";
 
 /** @throws QuorateError badJson */
@@ -81,7 +81,7 @@ function readOne(field: Field, tree: JsonTree, depth: number): unknown {
     case "bytes":
       return readBytes(tree);
     case "string":
-      return tree === "null" ? "" : textOf(expectScalar(tree, "string", "string"));
+      return tree === "null" ? "" : decodeJsonString(expectScalar(tree, "string", "string"));
     case "bool":
       return tree !== "null" && expectScalar(tree, "bool", "bool") === "true";
     case "int64":
@@ -165,7 +165,7 @@ function readBytes(tree: JsonTree): Bytes {
     });
     return fromUint8Array(Uint8Array.from(items));
   }
-  const text = textOf(expectScalar(tree, "string", "[]uint8"));
+  const text = decodeJsonString(expectScalar(tree, "string", "[]uint8"));
   const value = decodeBase64(text);
   if (value === undefined) throw errBadJson(`illegal base64 data at input byte ${base64Fault(utf8Encode(text))}`);
   return value;

@@ -42,7 +42,7 @@ export function jsonTree(text: Bytes): JsonTree {
     if (Array.isArray(parent)) parent.push(done);
     else {
       const name = names[names.length - 1]!;
-      if (name === null) names[names.length - 1] = textOf(done as string);
+      if (name === null) names[names.length - 1] = decodeJsonString(done as string);
       else {
         parent.set(name, done);
         names[names.length - 1] = null;
@@ -54,7 +54,7 @@ export function jsonTree(text: Bytes): JsonTree {
 const NOT_PLAIN = /[\\\x80-\xff]/;
 
 /** Decodes a quoted scalar. Lone surrogates and invalid UTF-8 become U+FFFD, as in Go. */
-export function textOf(scalar: string): string {
+export function decodeJsonString(scalar: string): string {
   if (!NOT_PLAIN.test(scalar)) return scalar.slice(1, -1);
   const text = JSON.parse(utf8Decode(scalar as Bytes)) as string;
   return text.replace(/\p{Surrogate}/gu, "\ufffd");

@@ -112,7 +112,7 @@ function health(): Command {
 }
 
 /** The columns of `simple` and `table`. */
-function rowOf(endpoint: string, one: StatusReply, textOf = (error: string): string => error): string[] {
+function rowOf(endpoint: string, one: StatusReply, formatError = (error: string): string => error): string[] {
   return [
     endpoint,
     hexOf(one.header?.member_id),
@@ -123,7 +123,7 @@ function rowOf(endpoint: string, one: StatusReply, textOf = (error: string): str
     one.raftTerm ?? "0",
     one.raftIndex ?? "0",
     one.raftAppliedIndex ?? "0",
-    (one.errors ?? []).map(textOf).join(", "),
+    (one.errors ?? []).map(formatError).join(", "),
   ];
 }
 

@@ -31,13 +31,13 @@ interface Row {
 /** The changes that give keys the wanted values. Each requires that its key is still as it was read. */
 export function changesTo({ entries }: ConfigSnapshot, wanted: ReadonlyMap<string, Bytes | null>): ConfigChange[] {
   return [...wanted]
-    .filter(([key, value]) => textOf(value) !== textOf(entries.get(key)?.value))
+    .filter(([key, value]) => compactJson(value) !== compactJson(entries.get(key)?.value))
     .map(([key, value]) => ({ key, value, ifRevision: entries.get(key)?.revision ?? 0 }));
 }
 
 /** The output of `config publish`. */
 export function shownDifference({ before, changes, repeated, kept, publishedAt, showsValues }: Difference): Shown {
-  const rows = changes.map(({ key, value }) => ({ key, before: textOf(before.entries.get(key)?.value), after: textOf(value) }));
+  const rows = changes.map(({ key, value }) => ({ key, before: compactJson(before.entries.get(key)?.value), after: compactJson(value) }));
   const keysOnly = rows.map((row) => ({ key: row.key, change: kindOf(row) }));
   const lines = showsValues ? rows.flatMap(linesOf) : keysOnly.map(({ key, change }) => `${change} ${key}`);
   if (repeated.length > 0) lines.push(`unchanged, but written again in case readers hold it back: ${repeated.join(", ")}`);
@@ -65,7 +65,7 @@ function kindOf({ before, after }: Row): "added" | "changed" | "deleted" {
 }
 
 /** Compact JSON, so that the type is visible and spacing is no difference. null: there is no value. */
-function textOf(stored: Bytes | null | undefined): string | null {
+function compactJson(stored: Bytes | null | undefined): string | null {
   if (stored === null || stored === undefined) return null;
   const value = parseConfigValue(stored, parseExactly);
   return value === undefined ? goQuote(stored) : JSON.stringify(value);

@@ -33,7 +33,7 @@ import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { lastChange } from "./last-change.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
-import { isJson, textOf, withoutMark } from "../../framework/json-body.ts";
+import { isJson, requireUtf8, withoutMark } from "../../framework/json-body.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
@@ -152,7 +152,7 @@ const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
     const alone = Object.keys(body.if).find((key) => !deleted.has(key) && !Object.hasOwn(written, key));
     if (alone !== undefined) throw errBadField("if", `if: must contain only keys that are set or deleted; ${alone} is neither`);
     const expected = new Map(Object.entries(body.if)); // a key can be named like an inherited property, such as toString
-    const set = await inSlices(context.host, request.body.length / ENTRY_BYTES, valuesToSet(textOf(request.body, "body")));
+    const set = await inSlices(context.host, request.body.length / ENTRY_BYTES, valuesToSet(requireUtf8(request.body, "body")));
     const changes: ConfigChange[] = [
       ...[...set]
         .filter(([key]) => !Object.hasOwn(body.bytes, key))
