@@ -167,7 +167,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: [
       {
         title: "Services",
-        modules: recipe("services|service-check|service-fetch|gateway/headers|announcement|registration"),
+        modules: recipe("services|service-check|service-fetch|gateway/headers|announcement|service-statements|registration"),
         first: ["q.services", "instanceUrl"],
       },
       { title: "Pools and load balancing", modules: recipe("pools|pool-member|pick|picker"), first: ["q.pool", "Pool"] },
