@@ -1,6 +1,6 @@
 /** The events that one read of the history returns to a watcher, and the work that they have cost. */
 import { FEW_KEYS, ReadBudget, costOfBytes } from "../mvcc/read-budget.ts";
-import type { RevisionRecord } from "../version-store-port.ts";
+import type { RecordEvents } from "./record-events.ts";
 import type { WatchEvent, WatchTake } from "./watcher.ts";
 
 /** Following this many versions of a key costs as much as scanning one key in the history. */
@@ -38,7 +38,7 @@ export class HistoryBatch {
   }
 
   /** Accounts for a revision that was read. @param eventBytes the size of the events that it has added */
-  count(record: RevisionRecord, eventBytes: number): void {
+  count(record: RecordEvents, eventBytes: number): void {
     this.#bytes += eventBytes;
     this.#cost += record.length + costOfBytes(record.readBytes);
     this.#revisions++;

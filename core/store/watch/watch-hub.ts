@@ -435,7 +435,7 @@ export class WatchHub {
    * Adds revisions to the batch and advances the watcher, until the batch is full or the watcher has reached the queue of its group.
    * @returns the next revision if it is too long for a batch, which also ends the read
    */
-  #readHistory(watcher: HubWatcher, group: WatchGroup<HubWatcher>, batch: HistoryBatch): RevisionRecord | undefined {
+  #readHistory(watcher: HubWatcher, group: WatchGroup<HubWatcher>, batch: HistoryBatch): RecordEvents | undefined {
     // The index no longer has the keys that the compacted revision has deleted.
     const usesIndex = watcher.next !== this.#store.compactedRevision && !watcher.isDense && watcher.long === null;
     const changed = usesIndex ? batch.search((budget) => this.#store.changedIn?.(group, watcher.next, budget)) : undefined;
