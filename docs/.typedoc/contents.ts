@@ -109,7 +109,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: [
       {
         title: "Locks",
-        modules: recipe("locks?|lock-hold|lock-reads|acquisition"),
+        modules: recipe("locks?|lock-hold|lock-overloads|lock-reads|acquisition"),
         first: [
           "q.withLock",
           "q.lock",
