@@ -14,7 +14,7 @@ const IS_V8_13 = Number.parseInt(process.versions.v8, 10) >= 13;
 /** Call once, before the server's modules are loaded. */
 export function tuneForStartup(): void {
   // With the defaults, a single client needs about 7,000 requests until the write path is optimized.
-  if (IS_V8_13) startMaglevEarly();
+  if (IS_V8_13) tuneBothCompilers();
   else setFlagsFromString("--invocation-count-for-turbofan=1000"); // Node 22 has no Maglev
   // Loading alone would grow it to 64 MiB, and V8 would then delay its first full collection until the heap has over 300 MiB.
   allowYoungGrowth(false);
@@ -47,14 +47,13 @@ export function limitYoungGeneration(): void {
   });
 }
 
-/**
- * Maglev compiles a function in about a fifth of TurboFan's time. TurboFan keeps its default of 3,000 calls: with fewer, it compiles
- * hundreds of functions that gain little, and with more, single writes stay slow for longer.
- */
-function startMaglevEarly(): void {
+/** Optimizes early with Maglev, which takes a fraction of TurboFan's time, so that TurboFan can wait. */
+function tuneBothCompilers(): void {
   setFlagsFromString("--invocation-count-for-maglev=100");
   // By default, a function waits another 500 calls whenever it meets a new type, as each does at first. V8 divides by this, so not 0.
   setFlagsFromString("--minimum-invocations-after-ic-update=20");
+  // With fewer calls, TurboFan compiles hundreds of functions that gain little. With more, single writes stay slow for longer.
+  setFlagsFromString("--invocation-count-for-turbofan=3000");
   // Maglev's thread frees finished jobs only when its queue is empty. The first load queues hundreds: 100 MB, which malloc then keeps.
   setFlagsFromString("--no-maglev-destroy-on-background");
 }
