@@ -13,9 +13,9 @@ const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
   { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
   { test: /test\/pack\/.*(cloudflare-workers|nextjs-vercel)\.md works as written$/, reason: "runs only at full depth" },
   { test: /test\/pack\/next-app\.test\.ts/, reason: "runs only at full depth" },
-  { test: /test\/client\/store\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
+  { test: /test\/client\/wire\/store-contract\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
   {
-    test: /test\/client\/store\.test\.ts > .*(not supported|refuses a queue, of which no key remains)$/,
+    test: /test\/client\/wire\/store-contract\.test\.ts > .*(not supported|refuses a queue, of which no key remains)$/,
     reason: "the store supports the feature",
   },
   { test: /core\/store\/memory-state-storage\.test\.ts/, reason: "a storage in memory has no transactions and cannot be reopened" },
