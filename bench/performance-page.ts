@@ -38,13 +38,13 @@ export function withFigures(page: string, run: Run): string {
 export function completed(run: Run, earlier: Run): Run {
   const measured = new Set(run.rows.map(({ name }) => name));
   const keptOf = ({ command }: Setup): string[] => command.split(" ").filter((name) => !measured.has(name));
-  const textOf = ({ machine, versions, rounds, seconds }: Setup): string => JSON.stringify([machine, versions, rounds, seconds]);
+  const setupKey = ({ machine, versions, rounds, seconds }: Setup): string => JSON.stringify([machine, versions, rounds, seconds]);
   const kept = setupsOf(earlier).filter((setup) => keptOf(setup).length > 0);
-  const ofSameSetup = kept.filter((setup) => textOf(setup) === textOf(run)).flatMap(keptOf);
+  const ofSameSetup = kept.filter((setup) => setupKey(setup) === setupKey(run)).flatMap(keptOf);
   return {
     ...run,
     command: [...measured, ...ofSameSetup].join(" "),
-    others: kept.filter((setup) => textOf(setup) !== textOf(run)).map((setup) => ({ ...setup, command: keptOf(setup).join(" ") })),
+    others: kept.filter((setup) => setupKey(setup) !== setupKey(run)).map((setup) => ({ ...setup, command: keptOf(setup).join(" ") })),
     rows: [...run.rows, ...earlier.rows.filter(({ name }) => !measured.has(name))],
   };
 }

@@ -15,10 +15,12 @@ export interface Access {
   readonly user?: string;
   /** A token for Quorate, and otherwise a password. */
   readonly secret: string;
+  /** Only for Redis: sends concurrent commands together. Over TLS, Redis otherwise reads and syncs them nearly one by one. */
+  readonly isPipelined?: boolean;
 }
 
 /** Creates the store's usual JavaScript client. */
-export async function openClient({ api, url, ca, user, secret }: Access, defer: Defer): Promise<Operations> {
+export async function openClient({ api, url, ca, user, secret, isPipelined = false }: Access, defer: Defer): Promise<Operations> {
   if (api === "quorate") return quorateOperations(connect({ url, token: secret }));
   if (api === "etcd") {
     const etcd = new Etcd3({
@@ -31,7 +33,7 @@ export async function openClient({ api, url, ca, user, secret }: Access, defer: 
     return etcdOperations(etcd);
   }
   const [{ Redis }, { hostname, port }] = [await importPackage("ioredis"), new URL(url)];
-  const redis = new Redis({ host: hostname, port: Number(port), password: secret, tls: { ca } });
+  const redis = new Redis({ host: hostname, port: Number(port), password: secret, tls: { ca }, enableAutoPipelining: isPipelined });
   defer(() => redis.disconnect());
   return redisOperations(redis);
 }

@@ -19,7 +19,8 @@ const LACKS_GRPC_TLS = /^1\.(\d|1[0-3])\./;
 /** Version of the installed `consul`, or undefined if there is none. */
 export const consulVersion = (): string | undefined => /Consul v([\d.]+)/.exec(String(spawnSync("consul", ["--version"]).stdout))?.[1];
 
-const pathOf = ({ kind, name }: List): string => (kind === "config" ? `kv/${name}/?recurse` : `health/service/${name}?passing`);
+/** With `cached`, the readers of a service share one query. Keys have no such cache. */
+const pathOf = ({ kind, name }: List): string => (kind === "config" ? `kv/${name}/?recurse` : `health/service/${name}?passing&cached`);
 
 function serviceOf(name: string, n: number, version: number) {
   const { address, port, ...meta } = instanceOf(n, version);
@@ -30,8 +31,10 @@ function serviceOf(name: string, n: number, version: number) {
 export async function startFleetConsul(defer: Defer): Promise<FleetSystem> {
   const token = crypto.randomUUID();
   const server = await startAgent(token, defer);
+  // Consul alone would spend CPU time on compression, which `fetch` asks for by default.
+  const headers = { authorization: `Bearer ${token}`, "accept-encoding": "identity" };
   const send = async (path: string, init?: RequestInit): Promise<Response> => {
-    const response = await fetch(`${server.url}/v1/${path}`, { ...init, headers: { authorization: `Bearer ${token}` } });
+    const response = await fetch(`${server.url}/v1/${path}`, { ...init, headers });
     if (!response.ok) throw new Error(`${path}: ${response.status} ${await response.text()}`);
     return response;
   };
@@ -53,7 +56,8 @@ export async function startFleetConsul(defer: Defer): Promise<FleetSystem> {
   return {
     name: "Consul",
     pid: server.pid,
-    followers: { Consul: follow },
+    watchers: {},
+    pollers: { Consul: follow },
     put: ({ kind, name }, n, version) =>
       kind === "config"
         ? put(`kv/${name}/flag${n}`, flagOf(version))

@@ -44,15 +44,31 @@ export class CostMeter {
     return costs.slice(warmUpRounds);
   }
 
-  async #round(storePid: number, operation: () => Promise<unknown>): Promise<Cost> {
+  /** @returns the cost of one operation, if it is repeated `count` times */
+  repeat(storePid: number, count: number, operation: () => Promise<unknown>): Promise<Cost> {
+    return this.#average(storePid, async () => {
+      for (let n = 0; n < count; n++) await operation();
+      return count;
+    });
+  }
+
+  #round(storePid: number, operation: () => Promise<unknown>): Promise<Cost> {
+    return this.#average(storePid, async (before) => {
+      const usedMs = ({ storeMs, clientsMs }: Cost): number => storeMs - before.storeMs + clientsMs - before.clientsMs;
+      let count = 0;
+      while (count === 0 || usedMs(this.#totals(storePid)) < ROUND_CPU_MS) {
+        // The batches grow, because reading the totals costs more than a quick operation.
+        for (const end = 1 + 1.5 * count; count < end; count++) await operation();
+      }
+      return count;
+    });
+  }
+
+  /** @param work returns the number of its operations */
+  async #average(storePid: number, work: (before: Cost) => Promise<number>): Promise<Cost> {
     await untilIdle(storePid);
     const before = this.#totals(storePid);
-    const usedMs = ({ storeMs, clientsMs }: Cost): number => storeMs - before.storeMs + clientsMs - before.clientsMs;
-    let count = 0;
-    while (count === 0 || usedMs(this.#totals(storePid)) < ROUND_CPU_MS) {
-      // The batches grow, because reading the totals costs more than a quick operation.
-      for (const end = 1 + 1.5 * count; count < end; count++) await operation();
-    }
+    const count = await work(before);
     // Long polls come back after a change, which is part of its cost.
     await untilIdle(storePid);
     const after = this.#totals(storePid);

@@ -43,7 +43,8 @@ export async function startFleetEtcd(defer: Defer): Promise<FleetSystem> {
   return {
     name: "etcd",
     pid: server.pid,
-    followers: { etcd: follow },
+    watchers: { etcd: follow },
+    pollers: {},
     put(list, n, version) {
       const value = JSON.stringify(list.kind === "config" ? flagOf(version) : instanceOf(n, version));
       return etcd

@@ -23,20 +23,26 @@ export async function startFleetQuorate(instancePort: number, defer: Defer): Pro
   const url = `${server.url}/ns/shop`;
   await enableAuthentication(url, (send) => send("POST", `/v1/roles/${USER}/grant`, { allow: GRANTS }));
   const asUser = jsonSender(url, { authorization: `Basic ${base64(`${USER}:${PASSWORD}`)}` });
-  const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow: GRANTS, ttl: "1d" });
-  const access = { url, token };
-  const q = newClient(access);
+  const newAccess = async (): Promise<QuorateAccess> => {
+    const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow: GRANTS, ttl: "1d" });
+    return { url, token };
+  };
+  // Clients with different tokens share no cache and no batch, as if they were in separate processes.
+  const newClient = async (): Promise<FullClient> => connectAll({ ...(await newAccess()), retry: { attemptMs: 30_000 } });
+  const [access, q] = [await newAccess(), await newClient()];
   return {
     ...access,
     name: "quorate",
     pid: server.pid,
-    followers: { quorate: withClient(access), "Quorate, event streams": withEvents(access), "Quorate, long polls": withPolls(access) },
+    watchers: { quorate: withClient(newClient), "Quorate, event streams": withEvents(access) },
+    pollers: { "Quorate, long polls": withPolls(access) },
     put: ({ kind, name }, n, version) =>
       kind === "config"
         ? q.config(name).set(`flag${n}`, flagOf(version))
         : q.services.announce(name, `i${n}`, instanceOf(n, version, instancePort), { ttl: "1h" }),
     async register(service, n, deferLeave) {
-      const registration = await newClient(access).services.register(service, `i${n}`, instanceOf(n, 0), { ttl: `${TTL_SECONDS}s` });
+      const client = await newClient();
+      const registration = await client.services.register(service, `i${n}`, instanceOf(n, 0), { ttl: `${TTL_SECONDS}s` });
       deferLeave(() => registration.leave());
     },
     count: async (service) => (await q.services.list(service)).length,
@@ -49,10 +55,6 @@ export async function startFleetQuorate(instancePort: number, defer: Defer): Pro
   };
 }
 
-/** Clients with different `fetch` functions share no cache and no batch, as if they were in separate processes. */
-const newClient = (access: QuorateAccess): FullClient =>
-  connectAll({ ...access, retry: { attemptMs: 30_000 }, fetch: (url, init) => fetch(url, init) });
-
 const pathOf = ({ kind, name }: List): string => `/v1/${kind}/${name}`;
 
 async function get({ url, token }: QuorateAccess, path: string, headers: object, signal: AbortSignal | null = null): Promise<Response> {
@@ -61,9 +63,9 @@ async function get({ url, token }: QuorateAccess, path: string, headers: object,
   return response;
 }
 
-function withClient(access: QuorateAccess): Follow {
+function withClient(newClient: () => Promise<FullClient>): Follow {
   return async ({ kind, name }, onState, signal) => {
-    const q = newClient(access);
+    const q = await newClient();
     if (kind === "services") {
       for await (const _ of q.services.watch(name, { signal })) onState();
       return;

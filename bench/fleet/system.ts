@@ -14,8 +14,10 @@ export type Follow = (list: List, onState: () => void, signal: AbortSignal) => P
 export interface FleetSystem {
   readonly name: string;
   readonly pid: number;
-  /** The ways to follow a list, by the title of their column. */
-  readonly followers: Readonly<Record<string, Follow>>;
+  /** The ways to follow a list that get only its changes, by the title of their column. */
+  readonly watchers: Readonly<Record<string, Follow>>;
+  /** Those that download the whole list after each change. */
+  readonly pollers: Readonly<Record<string, Follow>>;
   /** Writes the instance or the value with this number. It needs no heartbeats. */
   put(list: List, n: number, version: number): Promise<unknown>;
   /** Registers an instance with a client of its own, which sends heartbeats. */

@@ -27,14 +27,18 @@ export interface JobStore {
   logEntries?(): Promise<number>;
 }
 
-/** A job library and its store, with default settings. */
+/** A job library and its store. */
 export interface JobSystem {
   readonly name: string;
   /** Why it cannot run on this machine, if so. */
   problem?(): string | undefined;
   startStore(defer: Defer): Promise<JobStore>;
-  /** Called in the worker process. @returns a function that ends the delivery of jobs */
-  startWorker(address: Address, handle: (payload: Payload) => void): Promise<() => Promise<unknown>>;
+  /**
+   * Called in the worker process.
+   * @param concurrency how many jobs run at a time. Default: that of the library
+   * @returns a function that ends the delivery of jobs
+   */
+  startWorker(address: Address, handle: (payload: Payload) => void, concurrency?: number): Promise<() => Promise<unknown>>;
 }
 
 /** Unlike `performance.now()`, this can be compared between processes. */

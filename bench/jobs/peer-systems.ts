@@ -25,9 +25,9 @@ export const BULLMQ: JobSystem = {
         queue.addBulk(payloads.map((data) => ({ name: JOB, data, opts: { delay: due.getTime() - Date.now() } }))),
     };
   },
-  async startWorker(address, handle) {
+  async startWorker(address, handle, concurrency = 1) {
     const { Worker } = await importPackage("bullmq");
-    const worker = new Worker<Payload>(JOB, async (job) => handle(job.data), { connection: redisConnection(address) });
+    const worker = new Worker<Payload>(JOB, async (job) => handle(job.data), { connection: redisConnection(address), concurrency });
     return () => worker.close();
   },
 };
@@ -49,9 +49,12 @@ export const GRAPHILE: JobSystem = {
       enqueueAt: (payloads, runAt) => utils.addJobs(payloads.map((payload) => ({ identifier: JOB, payload, runAt }))),
     };
   },
-  async startWorker(address, handle) {
+  async startWorker(address, handle, concurrency = 1) {
     const { run } = await importPackage("graphile-worker");
-    const runner = await run({ ...(await graphileOptions(address)), taskList: { [JOB]: handle } });
+    // Like Quorate, it then claims and completes concurrent jobs together. It does not by default.
+    const batching = concurrency > 1 && { localQueue: { size: concurrency }, completeJobBatchDelay: 0 };
+    const preset = { worker: { concurrentJobs: concurrency, ...batching } };
+    const runner = await run({ ...(await graphileOptions(address)), preset, taskList: { [JOB]: handle } });
     return () => runner.stop();
   },
 };

@@ -14,9 +14,9 @@ const clientOf = ({ url, token }: Address) => connectAll({ url, token: token! })
 const queueOf = (address: Address) => clientOf(address).queue("work", json<Payload>());
 
 /** The schema accepts everything, because the peers do not validate their input. */
-const jobsOf = (address: Address, handle: (payload: Payload) => void) =>
+const jobsOf = (address: Address, handle: (payload: Payload) => void, concurrency?: number) =>
   defineJobs(
-    { work: job({ input: z.custom<Payload>() }, ({ input }) => handle(input)) },
+    { work: job({ input: z.custom<Payload>(), concurrency }, ({ input }) => handle(input)) },
     { client: clientOf(address), secret: address.secret! },
   );
 
@@ -39,8 +39,8 @@ export const PUSH: JobSystem = {
     const { work } = jobsOf(app.address, () => {});
     return { ...app, enqueue: (payload) => work.enqueue(payload), enqueueAt: (payloads, at) => work.enqueueAll(payloads, { at }) };
   },
-  async startWorker(address, handle) {
-    const [jobs, port] = [jobsOf(address, handle), await freePort()];
+  async startWorker(address, handle, concurrency) {
+    const [jobs, port] = [jobsOf(address, handle, concurrency), await freePort()];
     await once(serve({ hostname: "127.0.0.1", port, fetch: (request) => jobs.fetch(request) }), "listening");
     await jobs.sync({ url: `http://127.0.0.1:${port}/` });
     return () => clientOf(address).queue(jobs.work.queue).target.pause();
@@ -55,9 +55,9 @@ export const CONSUME: JobSystem = {
     const queue = queueOf(app.address);
     return { ...app, enqueue: (payload) => queue.put(payload), enqueueAt: (payloads, at) => queue.putAll(payloads, { at }) };
   },
-  async startWorker(address, handle) {
+  async startWorker(address, handle, concurrency) {
     const ended = new AbortController();
-    const consuming = queueOf(address).consume(async (message) => handle(message.value), { signal: ended.signal });
+    const consuming = queueOf(address).consume(async (message) => handle(message.value), { signal: ended.signal, concurrency });
     return () => (ended.abort(), consuming);
   },
 };

@@ -3,7 +3,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import type { Defer } from "../cleanup.ts";
 import { median } from "../load/load-result.ts";
-import { type Address, type JobSystem, monotonicMs } from "./job-system.ts";
+import { type Address, type JobSystem, type Payload, monotonicMs } from "./job-system.ts";
 import { BULLMQ, GRAPHILE } from "./peer-systems.ts";
 import { CONSUME, PUSH } from "./quorate-systems.ts";
 
@@ -32,15 +32,24 @@ export interface WorkerProcess {
 
 type Command = { readonly kind: "report"; readonly count: number } | { readonly kind: "stop" };
 
+/** What the process is told at its start. */
+interface WorkerOptions {
+  /** Of a job system. */
+  readonly name: string;
+  readonly address: Address;
+  /** Default: that of the library. */
+  readonly concurrency: number | undefined;
+}
+
 /** Resolves when the worker has started. */
-export async function forkWorker(name: string, address: Address, defer: Defer): Promise<WorkerProcess> {
-  const child = fork(import.meta.filename, [name, JSON.stringify(address)], { stdio: ["ignore", "ignore", "inherit", "ipc"] });
+export async function forkWorker(options: WorkerOptions, defer: Defer): Promise<WorkerProcess> {
+  const child = fork(import.meta.filename, [JSON.stringify(options)], { stdio: ["ignore", "ignore", "inherit", "ipc"] });
   const exited = once(child, "exit");
   defer(() => (child.kill("SIGKILL"), exited));
   const reply = async <T>(command?: Command): Promise<T> => {
     if (command !== undefined) child.send(command);
     const fail = (reason: string): never => {
-      throw new Error(`the worker of ${name} ${reason}`);
+      throw new Error(`the worker of ${options.name} ${reason}`);
     };
     const [message] = await Promise.race([
       once(child, "message", { signal: AbortSignal.timeout(REPLY_TIMEOUT_MS) }).catch(() => fail("has not finished in time")),
@@ -52,7 +61,8 @@ export async function forkWorker(name: string, address: Address, defer: Defer): 
   return { pid: child.pid!, report: (count) => reply({ kind: "report", count }), stop: () => reply({ kind: "stop" }) };
 }
 
-async function runWorker(system: JobSystem, address: Address): Promise<void> {
+async function runWorker({ name, address, concurrency }: WorkerOptions): Promise<void> {
+  const system = JOB_SYSTEMS.find((one) => one.name === name)!;
   const ids = new Set<number>();
   let calls: { readonly sentMs: number; readonly handledMs: number }[] = [];
   let expected = Infinity;
@@ -62,12 +72,13 @@ async function runWorker(system: JobSystem, address: Address): Promise<void> {
     process.send!({ durationMs: calls.at(-1)!.handledMs - calls[0]!.handledMs, medianMs } satisfies Report);
     [calls, expected] = [[], Infinity];
   };
-  const stop = await system.startWorker(address, ({ id, sentMs }) => {
+  const handle = ({ id, sentMs }: Payload): void => {
     if (ids.has(id)) return; // a repeated delivery must not hide a lost job
     ids.add(id);
     calls.push({ sentMs, handledMs: monotonicMs() });
     reportIfComplete();
-  });
+  };
+  const stop = await system.startWorker(address, handle, concurrency);
   process.on("message", (command: Command) => {
     if (command.kind === "stop") return void stop().then(() => process.send!("stopped"));
     expected = command.count;
@@ -78,9 +89,5 @@ async function runWorker(system: JobSystem, address: Address): Promise<void> {
 
 if (import.meta.main) {
   process.once("disconnect", () => process.exit());
-  const [name, address] = process.argv.slice(2);
-  await runWorker(
-    JOB_SYSTEMS.find((system) => system.name === name)!,
-    JSON.parse(address!) as Address,
-  );
+  await runWorker(JSON.parse(process.argv[2]!) as WorkerOptions);
 }

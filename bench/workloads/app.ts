@@ -38,8 +38,10 @@ function compareOperations(operations: readonly (keyof Operations)[], options: T
     const systems: LoadedSystem[] = [];
     // Each operation has its own stores and apps. Operations share most of their code, so one would warm up the next.
     for (const operation of operations) {
+      // Reads wait for no sync, and are faster without a pipeline.
+      const isPipelined = operation !== "get";
       for (const { name, pid, newAccess } of await startSecuredStores(defer, options.progress)) {
-        const app = await forkApp(await newAccess(), defer);
+        const app = await forkApp({ ...(await newAccess()), isPipelined }, defer);
         if (!app.operations.includes(operation)) continue;
         systems.push({ workload: `app, ${operation}`, name, load: (seconds) => measure(pid, app, operation, seconds) });
       }

@@ -7,10 +7,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { etcdVersion } from "../../test/helpers/start-etcd.ts";
 import { withCleanup } from "../cleanup.ts";
 import { consulVersion, startFleetConsul } from "../fleet/consul.ts";
-import { CostMeter } from "../fleet/costs.ts";
+import { type Cost, CostMeter } from "../fleet/costs.ts";
 import { startFleetEtcd } from "../fleet/etcd.ts";
-import { startInstance, startMeteredGateway } from "../fleet/gateway-cost.ts";
-import { type QuorateAccess, startFleetQuorate } from "../fleet/quorate.ts";
+import { type MeteredProxy, startInstance, startProxies } from "../fleet/gateway-cost.ts";
+import { startFleetQuorate } from "../fleet/quorate.ts";
 import { type FleetSystem, type Follow, type List, TTL_SECONDS } from "../fleet/system.ts";
 import { threadsCpuMs } from "../process-cpu.ts";
 import { type Sample, describeSample, medianRows } from "../rounds.ts";
@@ -22,7 +22,8 @@ const HEARTBEAT_SERVICES = 20;
 /** The registrations are spread over this time, so that their heartbeats do not arrive together. */
 const REGISTRATION_MS = 10_000;
 const CONCURRENT_WRITES = 32;
-const GATEWAY_WARM_UP_ROUNDS = 2;
+/** How many changes count as the first ones, and how many a round of the warm watchers has. */
+const CHANGES = { first: 200, round: 100 };
 /** After this time, a watcher counts as having missed a change. */
 const CHANGE_MS_MAX = 300_000;
 
@@ -31,13 +32,14 @@ interface SizedList extends List {
   readonly size: number;
   /** The first list also waits for the JIT compiler. */
   readonly warmUpRounds: number;
+  readonly warmUpChanges: number;
 }
 
 const LISTS: readonly SizedList[] = [
-  { kind: "services", name: "small", title: "20 instances", size: 20, warmUpRounds: 8 },
-  { kind: "services", name: "large", title: "2,000 instances", size: 2_000, warmUpRounds: 1 },
-  { kind: "config", name: "small", title: "30 settings", size: 30, warmUpRounds: 1 },
-  { kind: "config", name: "large", title: "3,000 settings", size: 3_000, warmUpRounds: 1 },
+  { kind: "services", name: "small", title: "20 instances", size: 20, warmUpRounds: 8, warmUpChanges: 1_500 },
+  { kind: "services", name: "large", title: "2,000 instances", size: 2_000, warmUpRounds: 1, warmUpChanges: 500 },
+  { kind: "config", name: "small", title: "30 settings", size: 30, warmUpRounds: 1, warmUpChanges: 500 },
+  { kind: "config", name: "large", title: "3,000 settings", size: 3_000, warmUpRounds: 1, warmUpChanges: 200 },
 ];
 
 interface FleetOptions {
@@ -75,9 +77,13 @@ export function fleet({ rounds, only, progress }: FleetOptions): Promise<Row[]> 
       rows.push(...medianRows(title, results));
     };
     for (const list of LISTS) await run(`check ${list.title}, unchanged`, list, () => checks(systems, list, meter));
-    for (const list of LISTS) await run(`change one of ${list.title}, ${WATCHERS} watchers`, list, () => changes(systems, list, meter));
+    await run(`first ${CHANGES.first} changes, ${WATCHERS} watchers`, LISTS[0], () => firstChanges(systems, LISTS[0]!, meter));
+    for (const list of LISTS)
+      await run(`change one of ${list.title}, ${WATCHERS} watchers`, list, () => changes(systems, list, meter, rounds));
     for (const list of LISTS.filter(({ kind }) => kind === "services"))
-      await run(`gateway request, ${list.title}`, list, () => gatewayRequests(quorate, list, { instancePort, rounds }));
+      await run(`gateway request, ${list.title}`, list, () =>
+        withCleanup(async (deferStop) => gatewayRequests(await startProxies(quorate, instancePort, deferStop), list, rounds)),
+      );
     // This case mostly waits, so the stores run at the same time.
     await run(`heartbeats of ${HEARTBEAT_INSTANCES} instances`, undefined, () => Promise.all(systems.map(heartbeats)));
     return rows;
@@ -101,21 +107,49 @@ async function checks(systems: readonly FleetSystem[], list: SizedList, meter: C
   return results;
 }
 
-async function changes(systems: readonly FleetSystem[], list: SizedList, meter: CostMeter): Promise<Result[]> {
+/** The store and the clients have not watched anything yet, so the JIT compiler has not optimized that code. */
+async function firstChanges(systems: readonly FleetSystem[], list: SizedList, meter: CostMeter): Promise<Result[]> {
   const results: Result[] = [];
-  let version = 0;
   for (const system of systems) {
-    for (const [name, follow] of Object.entries(system.followers)) {
+    const follow = system.watchers[system.name];
+    if (follow === undefined) continue;
+    const cost = await withChanges(system, follow, list, (change) => meter.repeat(system.pid, CHANGES.first, change));
+    results.push({ system, samples: [sampleOf(cost)] });
+  }
+  return results;
+}
+
+async function changes(systems: readonly FleetSystem[], list: SizedList, meter: CostMeter, rounds: number): Promise<Result[]> {
+  const results: Result[] = [];
+  for (const system of systems) {
+    const whenWarm = async (change: Change): Promise<Cost[]> => {
+      await meter.repeat(system.pid, list.warmUpChanges, change);
+      const costs: Cost[] = [];
+      while (costs.length < rounds) costs.push(await meter.repeat(system.pid, CHANGES.round, change));
+      return costs;
+    };
+    // A change can cost pollers seconds, so their rounds are limited by CPU time.
+    const withinBudget = (change: Change): Promise<Cost[]> => meter.measure(system.pid, list.warmUpRounds, change);
+    for (const [name, follow] of Object.entries({ ...system.watchers, ...system.pollers })) {
       // For a configuration, the variants would repeat what the services show.
       if (list.kind === "config" && name !== system.name) continue;
-      const costs = await withWatchers(follow, list, (untilAllKnow) =>
-        meter.measure(system.pid, list.warmUpRounds, () => Promise.all([untilAllKnow(), system.put(list, 0, ++version)])),
-      );
-      const samples = costs.map(({ storeMs, clientsMs }) => ({ "store CPU ms": storeMs, "clients' CPU ms": clientsMs }));
-      results.push({ system: { name }, samples });
+      const costs = await withChanges(system, follow, list, name in system.pollers ? withinBudget : whenWarm);
+      results.push({ system: { name }, samples: costs.map(sampleOf) });
     }
   }
   return results;
+}
+
+const sampleOf = ({ storeMs, clientsMs }: Cost): Sample => ({ "store CPU ms": storeMs, "clients' CPU ms": clientsMs });
+
+/** Writes an entry, and waits until all watchers know. */
+type Change = () => Promise<unknown>;
+
+/** Each write has a new value, because a store may ignore one that changes nothing. */
+let version = 0;
+
+function withChanges<T>(system: FleetSystem, follow: Follow, list: List, work: (change: Change) => Promise<T>): Promise<T> {
+  return withWatchers(follow, list, (untilAllKnow) => work(() => Promise.all([untilAllKnow(), system.put(list, 0, ++version)])));
 }
 
 /** @param work gets a function that waits until every watcher has seen one more state */
@@ -144,17 +178,12 @@ async function withWatchers<T>(follow: Follow, list: List, work: (untilAllKnow: 
   }
 }
 
-function gatewayRequests(
-  system: FleetSystem & QuorateAccess,
-  { name }: List,
-  { instancePort, rounds }: { readonly instancePort: number; readonly rounds: number },
-): Promise<Result[]> {
-  return withCleanup(async (defer) => {
-    const ratioOf = await startMeteredGateway(system, instancePort, defer);
-    const samples: Sample[] = [];
-    while (samples.length < GATEWAY_WARM_UP_ROUNDS + rounds) samples.push({ "CPU ÷ plain proxy": await ratioOf(name) });
-    return [{ system, samples: samples.slice(GATEWAY_WARM_UP_ROUNDS) }];
-  });
+async function gatewayRequests(proxies: readonly MeteredProxy[], { name }: List, rounds: number): Promise<Result[]> {
+  const results = proxies.map((system) => ({ system, samples: [] as Sample[] }));
+  for (const proxy of proxies) await proxy.warmUp(name);
+  for (let round = 0; round < rounds; round++)
+    for (const { system, samples } of results) samples.push({ "proxy CPU µs": await system.cpuMicroseconds(name) });
+  return results;
 }
 
 /** Measures for one TTL, which is a multiple of each client's interval. @throws Error if instances have expired */

@@ -3,16 +3,27 @@
  * and this process enqueues. Only on Linux.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { withCleanup } from "../cleanup.ts";
+import { type Defer, withCleanup } from "../cleanup.ts";
 import { type JobStore, type Payload, monotonicMs } from "../jobs/job-system.ts";
 import { JOB_SYSTEMS, type WorkerProcess, forkWorker } from "../jobs/worker-process.ts";
 import { cpuMicroseconds } from "../process-cpu.ts";
 import { type Sample, compareInRounds } from "../rounds.ts";
-import type { Row } from "../row.ts";
+import type { Progress, Row } from "../row.ts";
 import type { ThroughputOptions } from "./throughput.ts";
 
 /** The number of jobs in a round of each case. */
-const COUNTS = { warmUp: 5_000, delayed: 500, steady: 1_000, idle: 30, burst: 10_000 };
+const COUNTS = {
+  first: 10_000,
+  warmUp: 10_000,
+  steady: 3_000,
+  delayed: 500,
+  idle: 30,
+  burst: 10_000,
+  defaultsWarmUp: 5_000,
+  defaults: 1_000,
+};
+/** The default of push. The others run one job at a time by default. */
+const CONCURRENCY = 10;
 const CALLERS = 16;
 const BATCH = 50;
 const IDLE_PAUSE_MS = 50;
@@ -23,6 +34,7 @@ const SETTLE_MS = 100;
 const PADDING = "p".repeat(60);
 
 const [RATE, LATENCY, CPU, ENTRIES] = ["jobs/s", "median ms", "CPU µs per job", "log entries per job"] as const;
+const [ENQUEUES, FAILED] = ["enqueues/s", "failed"] as const;
 
 interface Running {
   readonly name: string;
@@ -31,33 +43,60 @@ interface Running {
   readonly nextPayload: () => Payload;
 }
 
-export function jobs(options: ThroughputOptions, counts = COUNTS): Promise<Row[]> {
-  return withCleanup(async (defer) => {
-    let id = 0;
-    const nextPayload = (): Payload => ({ id: id++, sentMs: monotonicMs(), padding: PADDING });
-    const systems: Running[] = [];
-    for (const system of JOB_SYSTEMS) {
-      const problem = system.problem?.();
-      if (problem !== undefined) {
-        options.progress(`${problem}, so ${system.name} is skipped`);
-        continue;
-      }
-      const store = await system.startStore(defer);
-      systems.push({ name: system.name, store, worker: await forkWorker(system.name, store.address, defer), nextPayload });
-    }
-    const compare = async (title: string, measures: readonly string[], run: (system: Running) => Promise<Sample>): Promise<Row[]> =>
-      (await compareInRounds(title, systems, options, run)).filter((row) => measures.includes(row.measure));
+/** Runs all systems with the same concurrency, and then new ones with their defaults. */
+export async function jobs(options: ThroughputOptions): Promise<Row[]> {
+  return [...(await withSameConcurrency(options)), ...(await withDefaults(options))];
+}
 
-    await Promise.all(systems.map((system) => steady(system, counts.warmUp)));
-    const burstTitle = `burst of ${counts.burst.toLocaleString("en-US")} enqueues`;
+function withSameConcurrency(options: ThroughputOptions): Promise<Row[]> {
+  return withCleanup(async (defer) => {
+    const systems = await startSystems(CONCURRENCY, defer, options.progress);
+    const [compare, compareOnce] = [comparer(systems, options), comparer(systems, { ...options, rounds: 1 })];
+    const cold = await compareOnce(`first ${formatCount(COUNTS.first)} jobs`, [RATE, CPU], (system) => steady(system, COUNTS.first));
+    await Promise.all(systems.map((system) => steady(system, COUNTS.warmUp)));
     return [
-      ...(await compare("steady load", [RATE, CPU, ENTRIES], (system) => steady(system, counts.steady))),
-      ...(await compare("idle queue", [LATENCY, ENTRIES], (system) => idle(system, counts.idle))),
-      ...(await compare("due together", [RATE, CPU, ENTRIES], (system) => dueTogether(system, counts.delayed))),
+      ...cold,
+      ...(await compare("steady load", [RATE, CPU, ENTRIES], (system) => steady(system, COUNTS.steady))),
+      ...(await compare("due together", [RATE, CPU, ENTRIES], (system) => dueTogether(system, COUNTS.delayed))),
+      ...(await compare("idle queue", [LATENCY, ENTRIES], (system) => idle(system, COUNTS.idle))),
       // Last and only once, because its jobs stay in the queue.
-      ...(await compareInRounds(burstTitle, systems, { ...options, rounds: 1 }, (system) => burst(system, counts.burst))),
+      ...(await compareOnce(`burst of ${formatCount(COUNTS.burst)} enqueues`, [ENQUEUES, FAILED], (system) => burst(system, COUNTS.burst))),
     ];
   });
+}
+
+function withDefaults(options: ThroughputOptions): Promise<Row[]> {
+  return withCleanup(async (defer) => {
+    const systems = await startSystems(undefined, defer, options.progress);
+    await Promise.all(systems.map((system) => steady(system, COUNTS.defaultsWarmUp)));
+    return comparer(systems, options)("default concurrency", [RATE, CPU, ENTRIES], (system) => steady(system, COUNTS.defaults));
+  });
+}
+
+const formatCount = (count: number): string => count.toLocaleString("en-US");
+
+/** Starts those that are installed. @param concurrency undefined for the default of each */
+async function startSystems(concurrency: number | undefined, defer: Defer, progress: Progress): Promise<Running[]> {
+  let id = 0;
+  const nextPayload = (): Payload => ({ id: id++, sentMs: monotonicMs(), padding: PADDING });
+  const systems: Running[] = [];
+  for (const system of JOB_SYSTEMS) {
+    const { name } = system;
+    const problem = system.problem?.();
+    if (problem !== undefined) {
+      progress(`${problem}, so ${name} is skipped`);
+      continue;
+    }
+    const store = await system.startStore(defer);
+    systems.push({ name, store, worker: await forkWorker({ name, address: store.address, concurrency }, defer), nextPayload });
+  }
+  return systems;
+}
+
+/** @returns a function that runs a case, and keeps the rows of some measures */
+function comparer(systems: readonly Running[], options: ThroughputOptions) {
+  return async (title: string, measures: readonly string[], run: (system: Running) => Promise<Sample>): Promise<Row[]> =>
+    (await compareInRounds(title, systems, options, run)).filter((row) => measures.includes(row.measure));
 }
 
 function steady(system: Running, count: number): Promise<Sample> {
@@ -92,7 +131,7 @@ async function burst({ store, worker, nextPayload }: Running, count: number): Pr
   const startMs = performance.now();
   const results = await Promise.allSettled(Array.from({ length: count }, () => store.enqueue(nextPayload())));
   const failed = results.filter(({ status }) => status === "rejected").length;
-  return { "enqueues/s": (1_000 * (count - failed)) / (performance.now() - startMs), failed };
+  return { [ENQUEUES]: (1_000 * (count - failed)) / (performance.now() - startMs), [FAILED]: failed };
 }
 
 /** Calls `produce`, and waits until the worker has handled `count` jobs. */

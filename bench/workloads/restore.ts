@@ -25,6 +25,7 @@ const FILL = 100;
 /** Number of keys whose requests are in memory at once. */
 const PORTION = 100_000;
 const CONNECTIONS = 16;
+const NAMESPACE = "shop";
 const START_MS_MAX = 120_000;
 
 type Store = Readonly<Record<"keys" | "bytes", number>>;
@@ -49,6 +50,7 @@ export async function restore(store: Store, options: Pick<ThroughputOptions, "ro
   const folder = mkdtempSync(join(tmpdir(), "quorate-restore-"));
   try {
     const results = await moveBoth(store, programs, folder, options);
+    const inNamespaceMs = await restoreNamespace(store, programs, folder, options.rounds);
     const workload = `${store.keys.toLocaleString("en-US")} keys of ${store.bytes.toLocaleString("en-US")} B`;
     const row = (measure: string, of: (moved: Moved) => number, target?: Row["target"]): Row => {
       const [ours, etcd] = results.map((some) => median(some.map(of)));
@@ -57,6 +59,8 @@ export async function restore(store: Store, options: Pick<ThroughputOptions, "ro
     return [
       row("save ms", ({ saveMs }) => saveMs),
       row("restore ms", ({ restoreMs }) => restoreMs),
+      // etcd has no namespaces, so its figure is the same.
+      { ...row("restore ms, in a namespace", ({ restoreMs }) => restoreMs), ours: median(inNamespaceMs) },
       row("start ms", ({ startMs }) => startMs),
       row("all three ms", ({ saveMs, restoreMs, startMs }) => saveMs + restoreMs + startMs, { of: "ratio", atMost: 1 }),
       row("restore MB", ({ megabytes }) => megabytes, { of: "ours", atMost: 200 }),
@@ -74,12 +78,10 @@ async function moveBoth(
   { rounds, progress }: Pick<ThroughputOptions, "rounds" | "progress">,
 ): Promise<Moved[][]> {
   const [file, dataDir] = [join(folder, "snapshot.db"), join(folder, "restored")];
-  const save = ({ url }: ServerProcess): Promise<ProgramCost> =>
-    costOf(etcdctl, ["--endpoints", url, "--command-timeout", "10m", "snapshot", "save", file]);
   const both = contenders(etcd);
   await withServers([both[0]], [], async ([server]) => {
     await fill(server!, store);
-    await save(server!);
+    await save(etcdctl, server!, file);
   });
   const args = ["snapshot", "restore", file, "--data-dir", dataDir];
   const commands = [() => costOf(process.execPath, [builtCommand(), ...args]), () => costOf(etcdutl, args)];
@@ -96,7 +98,7 @@ async function moveBoth(
         const startMs = performance.now() - restored;
         rmSync(file);
         const saving = performance.now();
-        await save(server);
+        await save(etcdctl, server, file);
         results[at]!.push({ megabytes, restoreMs: restored - begun, startMs, saveMs: performance.now() - saving });
       } finally {
         await server.stop();
@@ -108,9 +110,32 @@ async function moveBoth(
   return results;
 }
 
-async function fill({ port }: ServerProcess, { keys, bytes }: Store): Promise<void> {
+/** Restores a cluster whose keys are all in one namespace. @returns the time of each round */
+async function restoreNamespace(store: Store, { etcdctl }: Programs, folder: string, rounds: number): Promise<number[]> {
+  const [file, dataDir] = [join(folder, "namespace.db"), join(folder, "restored")];
+  await withServers([contenders()[0]], [`--namespaces=${NAMESPACE}`], async ([server]) => {
+    await fill(server!, store, `/ns/${NAMESPACE}`);
+    await save(etcdctl, server!, file);
+  });
+  const timesMs: number[] = [];
+  while (timesMs.length < rounds) {
+    const begun = performance.now();
+    await costOf(process.execPath, [builtCommand(), "snapshot", "restore", file, "--data-dir", dataDir]);
+    timesMs.push(performance.now() - begun);
+    rmSync(dataDir, { recursive: true });
+  }
+  return timesMs;
+}
+
+function save(etcdctl: string, { url }: ServerProcess, file: string): Promise<ProgramCost> {
+  return costOf(etcdctl, ["--endpoints", url, "--command-timeout", "10m", "snapshot", "save", file]);
+}
+
+/** @param base precedes the path of each request */
+async function fill({ port }: ServerProcess, { keys, bytes }: Store, base = ""): Promise<void> {
   for (let from = 0; from < keys; from += PORTION) {
-    const requests = Array.from({ length: PORTION / FILL }, (_, n) => fillRequest(from + n * FILL, FILL, bytes));
+    const transactions = Array.from({ length: PORTION / FILL }, (_, n) => fillRequest(from + n * FILL, FILL, bytes));
+    const requests = transactions.map((request) => ({ ...request, path: base + request.path }));
     await runLoad({ port, connections: CONNECTIONS, requests, once: true }, "node");
   }
 }
