@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { parseEnv } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import type { ServiceRecords } from "../../client/diagnosis/incident.ts";
 import { backdateExpiries } from "../helpers/backdate-expiries.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { quorate } from "../helpers/namespace-lab.ts";
@@ -94,6 +95,50 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await linesOf(admin("doctor"), /orders/)).toEqual([]);
   });
 
+  test("service require lasts across a restart, needs the grant of the service, and ends with --off or a retirement", async () => {
+    await send("PUT", "services/edge/a?ttl=1h", { address: "127.0.0.1" });
+    expect(await admin("service require edge --min 2")).toMatchObject({
+      code: 0,
+      stdout: "edge is required, with at least 2 instances\n",
+      stderr: "Warning: edge has only 1 of 2 usable instances\n",
+    });
+    await server.kill("SIGKILL");
+    server = await start(server.port);
+    expect(await linesOf(admin("doctor"), /edge/)).toEqual(["warning service edge: has only 1 of 2 required instances"]);
+    if (isNode) {
+      expect((await admin("doctor", "")).stdout).toMatch(/^warning +namespace shop: 1 service with too few instances/m);
+      expect(await (await fetch(`${server.url}/metrics`)).text()).toContain(
+        'quorate_service_instances_missing{name="edge",namespace="shop"} 1',
+      );
+    }
+    const stranger = await createToken("shop --service stranger --allow services:stranger:register");
+    expect(await (await send("PUT", "retired-services/edge", undefined, stranger)).text()).toContain("services:edge:register");
+    for (const path of ["expired-services", "incident"])
+      expect(await (await send("GET", path, undefined, stranger)).text()).not.toContain("edge");
+
+    expect(await admin("service remove edge")).toMatchObject({ code: 1, stderr: expect.stringContaining("it has a usable instance") });
+    expect(await admin("service require edge --off")).toMatchObject({ code: 0, stdout: "edge is no longer required\n" });
+    await send("PUT", "required-services/edge");
+    await admin("service remove edge a");
+    expect((await admin("service remove edge")).stdout).toBe("edge is retired until an instance registers, and is no longer required\n");
+    expect((await admin("service list edge")).stderr).toContain("edge is retired");
+    for (const flags of ["--min 0", "--min 2 --off"]) expect(await admin(`service require edge ${flags}`)).toMatchObject({ code: 128 });
+  });
+
+  test("only administrators see the tokens and addresses of callers", async () => {
+    await send("PUT", "services/stock/a?ttl=1h", { address: "127.0.0.1", status: "critical" });
+    await send("GET", "services/stock");
+    const callersFor = async (authorization: string): Promise<unknown> => {
+      const response = await fetch(`${server.url}/ns/shop/v1/expired-services`, { headers: { authorization } });
+      return ((await response.json()) as ServiceRecords).unusable!.find(({ service }) => service === "stock")!.callers;
+    };
+    const caller = { kind: "request", user: "app", time: expect.any(Number) };
+    expect(await callersFor(`Bearer ${token}`)).toEqual([caller]);
+    const details = { token: expect.any(String), ...(isNode && { address: "127.0.0.1" }) };
+    expect(await callersFor(isNode ? `Basic ${btoa("root:pw")}` : "Bearer owner")).toMatchObject([{ ...caller, ...details }]);
+    await admin("service remove stock a");
+  });
+
   test("a service that has returned can be removed without a report", async () => {
     await send("PUT", "services/carts/a?ttl=2s", { address: "127.0.0.1" });
     const expired = async (): Promise<string> => (await send("GET", "expired-services")).text();
@@ -107,7 +152,10 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
   test("service remove --expired leaves services with instances alone, and goes on after one that the caller may not change", async () => {
     for (const name of ["batch", "pr-1", "pr-2", "web"]) await send("PUT", `services/${name}/a?ttl=2s`, { address: "127.0.0.1" });
     await send("PUT", "services/web/b?ttl=1h", { address: "127.0.0.1", version: "1.4.0" });
-    const expired = async () => (await (await send("GET", "expired-services")).text()).match(/batch|pr-\d|web/g);
+    const expired = async (): Promise<string[]> => {
+      const { services } = (await (await send("GET", "expired-services")).json()) as ServiceRecords;
+      return services.map(({ service }) => service).filter((name) => /batch|pr-\d|web/.test(name));
+    };
     await expect.poll(expired).toHaveLength(4);
     const tooEarly = await admin("service remove --expired");
     expect(tooEarly).toMatchObject({ code: 0, stderr: expect.stringContaining("pr-1 is kept, because callers may still be using") });
@@ -177,6 +225,8 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     "service remove orders a",
     "service remove --expired",
     "service maintenance orders a",
+    "service remove orders",
+    "service require orders --off",
     "timeline orders",
     "config get settings",
     "config publish gateway greeting=welcome",

@@ -60,6 +60,12 @@ export const PROGRAMS: Readonly<Record<string, (q: sdk.FullClient) => Promise<un
     const instance = await q.services.register("api", "1", { address: "api.test" }, { ttl });
     return [await instance.update({ port: 80 }), await instance.leave()];
   },
+  "required and retired services": async ({ services }) => [
+    await services.require("api", { min: 2 }),
+    await services.retire("api"),
+    await services.stopRequiring("api"),
+    await failure(services.retire("unknown")),
+  ],
   config: async (q) => {
     const { revision } = await sdk.publishConfig(q, "app", [{ key: "a", value: text.encode("1"), ifRevision: 0 }]);
     return [

@@ -55,8 +55,8 @@ async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: s
 async function stopRequiring({ cluster, print, hintAtNamespaces }: Run, name: string): Promise<void> {
   const records = await readRecords(cluster);
   await unlessTooOld(stopRequiringService(cluster.client(), name));
-  const wasRequired = records?.required?.some(({ service }) => service === name) !== false;
-  print.write(utf8Encode(`${lineOf(name)} ${wasRequired ? "is no longer" : "was not"} required\n`));
+  const wasRequired = records?.required?.some(({ service }) => service === name) === true;
+  print.write(utf8Encode(`${lineOf(name)} ${wasRequired ? "is no longer" : "is not"} required\n`));
   if (!wasRequired) hintAtNamespaces();
 }
 
