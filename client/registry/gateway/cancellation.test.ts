@@ -12,7 +12,7 @@ async function startService(options: ServiceFetchOptions) {
   const store = await startTestStore();
   onTestFinished(() => store[Symbol.asyncDispose]());
   const server = createServer().listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close().closeAllConnections());
+  onTestFinished(() => server.close().closeAllConnections());
   await once(server, "listening");
   const { q, network } = store.client();
   const { port } = server.address() as AddressInfo;

@@ -189,7 +189,7 @@ async function send(
 }
 
 /** A write wakes its watchers one after the other, so it is enough to keep one event. */
-let latestShared: (Pick<ServerEvent, "source" | "id"> & { readonly bytes: Bytes }) | undefined;
+let latestShared: { readonly source: object | undefined; readonly id: number | undefined; readonly bytes: Bytes } | undefined;
 
 function encodeShared(event: ServerEvent): Bytes {
   const { source, id, data } = event;
