@@ -25,8 +25,12 @@ export async function declareSetting(context: RecipeContext, key: Bytes, value: 
 
 /** Records a request that leaves a key as it is. This needs the same permissions and guard as a write, and succeeds in a full store. */
 export function unchangedOps(context: RecipeContext, key: Bytes, modRevision: number): Operation[] {
-  const neverRuns = txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]);
-  return [{ op: "txn", ...neverRuns }, ...recordOps(context, ascii(String(modRevision)))];
+  return [writePermissionCheck(key), ...recordOps(context, ascii(String(modRevision)))];
+}
+
+/** Never runs, but makes a transaction need the permission to change a key. */
+export function writePermissionCheck(key: Bytes): Operation {
+  return { op: "txn", ...txnOf([isAt("version", oneKey(key), -1)], [deleteOp(oneKey(key))]) };
 }
 
 /** The revision of the setting's last change, according to the record of a request. */

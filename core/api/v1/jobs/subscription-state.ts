@@ -47,7 +47,8 @@ export function feedProblem(services: V1Services, subscription: Subscription): s
   return permissionProblem(services, subscription) ?? (isFull ? "the store is full" : problem);
 }
 
-function targetProblem(services: V1Services, { queue }: Subscription, mayReadTarget: boolean): string | null {
+/** Why the target of a subscription does not deliver; null if it does, or if there is none. */
+export function targetProblem(services: V1Services, { queue }: Pick<Subscription, "queue">, mayReadTarget: boolean): string | null {
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
   const problem = target && diagnoseTarget(services, target).problem;
   return problem ? `its target has a problem${mayReadTarget ? `: ${problem}` : ""}` : null;

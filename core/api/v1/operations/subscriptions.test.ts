@@ -105,6 +105,13 @@ describe("the reply to a second declaration", () => {
     expect(await declare({ target: { url: "https://app.test/new" } })).toMatchObject({ problem: null });
   });
 
+  test("has the problem of a target that it leaves as it is, also if it changes itself", async () => {
+    await declare({ target: { url: "https://app.test/" } });
+    const stored = JSON.parse(store.keys()[targetKey("s")]!) as object;
+    await putKey(targetKey("s"), JSON.stringify({ ...stored, problem: "stopped" }));
+    expect(await declare({ source: { topic: "another" } })).toMatchObject({ problem: "its target has a problem: stopped" });
+  });
+
   test.each([
     [{}, "its queue is full"],
     [{ target: { url: "https://app.test/" } }, "its queue is full"],

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errAbsent, errBadField } from "../../../errors.ts";
-import { unchangedOps } from "../../../recipes/declare.ts";
+import { writePermissionCheck } from "../../../recipes/declare.ts";
 import { segmentOf } from "../../../recipes/names.ts";
 import { isSameAuthor } from "../../../recipes/push/author.ts";
 import { type TargetPlan, readSecret, readTarget } from "../../../recipes/push/target.ts";
@@ -33,7 +33,7 @@ import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
 import { mayRead } from "../../auth/authorised-member.ts";
 import { pauseProblem } from "../jobs/restore-keys.ts";
-import { feedProblem, needsOf, problemOfSubscription, readCheckpoint } from "../jobs/subscription-state.ts";
+import { feedProblem, needsOf, problemOfSubscription, targetProblem, readCheckpoint } from "../jobs/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 import { GROUPS } from "./operation-groups.ts";
 
@@ -138,16 +138,17 @@ function changeOf(kv: KeyValue | undefined, { source, queue, author }: Pick<Subs
   return { kind: isUnchanged ? "none" : "update", kept: old };
 }
 
-function progressAfter(call: Pick<Call, "services" | "caller">, change: Change, isTargetChanged: boolean): Progress {
-  const { services } = call;
-  const before = change.kept && toJson(call, change.kept);
-  // Writing the subscription ends all its problems, and writing the target ends those of the target.
-  const remainingProblem = (): string | null => {
-    if (change.kind !== "none") return null;
-    return isTargetChanged ? feedProblem(services, change.kept) : before!.problem;
+function progressAfter(call: Pick<Call, "services" | "caller">, queue: string, change: Change, isTargetChanged: boolean): Progress {
+  const { services, caller } = call;
+  const { store } = services.member;
+  // Writing the subscription ends its own problems, and writing the target ends those of the target.
+  const ownProblem = change.kind === "none" ? feedProblem(services, change.kept) : null;
+  const ofTarget = isTargetChanged ? null : targetProblem(services, { queue }, mayRead(store.auth, caller, targetKeys(queue)));
+  return {
+    status: change.kind === "create" ? 201 : 200,
+    cursor: change.kept && toJson(call, change.kept).cursor,
+    problem: pauseProblem(store) ?? ownProblem ?? ofTarget,
   };
-  const status = change.kind === "create" ? 201 : 200;
-  return { status, cursor: before?.cursor, problem: pauseProblem(services.member.store) ?? remainingProblem() };
 }
 
 /** The fields of the reply that show the target, after it was committed at a revision. */
@@ -185,10 +186,10 @@ const put = operation("PUT", PATH, () => ({
       const [kv] = (await readKeys(context, readOf(oneKey(key)), { signal })).kvs;
       const targetPlan = target && (await planTargetOf(call, queue, target));
       const change = changeOf(kv, { source, queue, author });
-      const progress = progressAfter(call, change, targetPlan?.isChanged === true);
+      const progress = progressAfter(call, queue, change, targetPlan?.isChanged === true);
 
       const value = utf8Encode(JSON.stringify({ source: { [source.kind]: source.name }, queue, since: change.kept?.since, ...author }));
-      const ownWrites = change.kind === "none" ? unchangedOps({ ...context, recorder: undefined }, key, 0) : [check, putOp(key, value)];
+      const ownWrites = change.kind === "none" ? [writePermissionCheck(key)] : [check, putOp(key, value)];
       const { compare, operations } = targetPlan ?? { compare: [], operations: [] };
       const record = recordOps(context, utf8Encode(JSON.stringify(progress)));
       const request = txnOf([modifiedAt(key, kv?.modRevision ?? 0), ...compare], [...ownWrites, ...operations, ...record]);
