@@ -111,7 +111,9 @@ export function openStore(
   const { endpoints = url === undefined ? [] : [url], platform: place = platform } = given;
   const monotonicMs = (): number => place.monotonicMs();
   const clock = storeClock(monotonicMs, () => place.wallMs());
-  const known = knownStore(place, endpoints, given.binding ?? given.fetch ?? place);
+  // Through another binding or `fetch`, the same address can mean another store.
+  const route = given.binding ?? given.fetch ?? place;
+  const known = knownStore(place, endpoints, route);
   const host = hostOf(place, clock, known, given);
   const defer = deferForBatches(given);
   const store = httpStore({
@@ -123,6 +125,7 @@ export function openStore(
     token: given.token,
     retry: given.retry,
     queueOwner: queueOwnerOf(given),
+    // Clients that agree in all of these reach the same store with the same clock, so they may share caches.
     origin: [place, given.binding, given.jurisdiction, url, ...endpoints],
     givenFetch: given.fetch,
     ...transport,

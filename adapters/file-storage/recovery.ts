@@ -111,10 +111,16 @@ export async function recoverLog(
 ): Promise<RecoveredLog> {
   const recover = (): Recovery => new Recovery(fileSystem, directory, batchesMin, segmentBytes);
   const first = await recover().run(covered);
-  if (typeof first !== "number") return first;
+  if (!("retryAfter" in first)) return first;
   // A crash can leave a snapshot that the log does not name yet. The log before its predecessor, kept for followers, can be large.
-  const second = await recover().run({ index: first, findUsable: () => Promise.resolve(first) });
-  return typeof second === "number" ? ((await recover().run()) as RecoveredLog) : second;
+  const second = await recover().run({ index: first.retryAfter, findUsable: () => Promise.resolve(first.retryAfter) });
+  return "retryAfter" in second ? ((await recover().run()) as RecoveredLog) : second;
+}
+
+/** More of the log is needed than `Covered.index` has suggested. Nothing has been changed. */
+interface Retry {
+  /** The index of the newest usable snapshot. */
+  readonly retryAfter: Index;
 }
 
 class Recovery {
@@ -141,8 +147,7 @@ class Recovery {
     this.#segmentBytes = segmentBytes;
   }
 
-  /** @returns the index of the usable snapshot, if more of the log is needed than `covered` has suggested */
-  async run(covered?: Covered): Promise<RecoveredLog | Index> {
+  async run(covered?: Covered): Promise<RecoveredLog | Retry> {
     await this.#listSegments();
     this.#replay.needed = (covered?.index ?? 0) + 1;
     const start = covered === undefined ? 0 : await this.#firstNeeded(covered.index);
@@ -156,7 +161,8 @@ class Recovery {
     const firstWithData = entries[0]?.data === NOT_NEEDED ? this.#replay.needed : base;
     const hasSkipped = start > 0 || firstWithData > base;
     const usable = await covered?.findUsable(this.#replay.marks);
-    if (hasSkipped && usable !== undefined && firstWithData > usable + 1) return usable;
+    const lacksEntriesAfterSnapshot = hasSkipped && usable !== undefined && firstWithData > usable + 1;
+    if (lacksEntriesAfterSnapshot) return { retryAfter: usable };
     for (const segment of this.#segments.slice(0, start)) segment.maxIndex = base - 1;
     await this.#clear(remains);
     return {

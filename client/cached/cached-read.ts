@@ -178,7 +178,9 @@ export class CachedRead<T> {
         }
       }
     } catch (error) {
-      if (scope.signal.aborted && isTimeout(error)) this.#giveUp(host, read);
+      // Any timeout shows that the read is slow. But only the policy's own allows a stale value; the caller's is an error.
+      const isAnyTimeout = scope.signal.aborted && isTimeout(error);
+      if (isAnyTimeout) this.#giveUp(host, read);
       if (!scope.timedOut()) throw error;
       return suits(this.#valueRead, caller) ? CURRENT : STALE;
     } finally {

@@ -114,10 +114,12 @@ async function replayPublications(search: Search, repaired: RepairedState, isNex
   if (start === undefined) return undefined;
   let { entries } = start.valid;
   let previous = start.published.entries;
+  // The newest publication takes part as repaired, since its invalid values cannot be applied.
   for (const { entries: wanted } of [...start.between, repaired]) {
     entries = await applyValidPublications(search.check, entries, { previous, wanted });
     previous = wanted;
   }
+  // Values of both remain, so the state is only known to be complete up to the older one.
   return { entries, revision: Math.min(start.valid.revision, repaired.revision) };
 }
 

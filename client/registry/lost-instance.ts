@@ -136,6 +136,7 @@ export async function readHistory(context: RecipeContext, instances: readonly Lo
       await replay(context, behind, startRevision, request);
     } catch (error) {
       if (!isReason(error, "compacted")) throw error;
+      // The next round continues at the compaction. A change before it that is still unexplained may have been a removal.
       reached = Math.max(startRevision, Number(error.details["compactRevision"] ?? request.revision));
       for (const lost of behind) if (lost.revision < reached && !lost.isExplained) lost.exclude();
     }
@@ -179,8 +180,12 @@ function changeApplier(prefix: Bytes, instances: readonly LostInstance[]): (chan
     const leaver = leaverIn(prefix, events);
     const isNewTo = (lost: LostInstance | undefined): lost is LostInstance => lost !== undefined && lost.revision < revision;
     // An instance that has expired has no key left to delete, so only the marker shows its removal.
-    const removed = leaver === ALL_EXPIRED ? instances.filter(hasNoKey) : [leaver && byId.get(nameOfSegment(leaver))];
-    for (const lost of removed) if (isNewTo(lost)) lost.exclude();
+    if (leaver === ALL_EXPIRED) {
+      for (const lost of instances) if (hasNoKey(lost) && isNewTo(lost)) lost.exclude();
+    } else if (leaver) {
+      const lost = byId.get(nameOfSegment(leaver));
+      if (isNewTo(lost)) lost.exclude();
+    }
     for (const { type, kv, prev } of events) {
       const segment = kv.key.slice(prefix.length);
       const stored = type === "put" ? kv : prev;

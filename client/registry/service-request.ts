@@ -43,10 +43,9 @@ export async function prepareRequest(
   // Other servers drop the body of such a request. workerd keeps it, but its `fetch` fails, which would count against the instance.
   const dropsBody = options.gateway !== undefined && forbidsBody(method);
   const upload = dropsBody ? undefined : uploadOf(request, headers, signal);
-  let buffered: ArrayBuffer | null | undefined = null;
-  if (upload) buffered = await upload.buffer(bufferLimit(isRead, headers, options));
-  else if (!forbidsBody(method)) buffered = await request.arrayBuffer(); // Firefox has no `body` on a request
-  const isStreamed = buffered === undefined;
+  const hasBody = upload !== undefined || !forbidsBody(method);
+  const body = hasBody ? await bufferBody(request, upload, bufferLimit(isRead, headers, options)) : null;
+  const isStreamed = body === "streamed";
 
   // The edge runtime of Next.js appends the length of a buffer to this header, and then refuses the result.
   const runtimeAddsLength = !isStreamed && "EdgeRuntime" in globalThis;
@@ -55,7 +54,7 @@ export async function prepareRequest(
   const redirect = options.gateway ? "manual" : redirectMode(request, isRead);
   return {
     url,
-    init: { ...given, method, headers, redirect, body: buffered?.byteLength ? buffered : null },
+    init: { ...given, method, headers, redirect, body: isStreamed || !body?.byteLength ? null : body },
     signal,
     isSafe: isRead && !isStreamed,
     refusesRedirects: () => request.redirect === "error",
@@ -77,6 +76,12 @@ function uploadOf({ body }: Request, headers: Headers, signal: AbortSignal | und
   if (!body) return undefined;
   const isLarge = (statedLength(headers) ?? 0) > BUFFERED_BYTES_MAX;
   return new Upload(body, signal, isLarge);
+}
+
+/** @returns the whole body, unless it is too large for that */
+async function bufferBody(request: Request, upload: Upload | undefined, bytesMax: number): Promise<ArrayBuffer | "streamed"> {
+  if (upload) return (await upload.buffer(bytesMax)) ?? "streamed";
+  return request.arrayBuffer(); // Firefox has no `body` on a request
 }
 
 /** The size above which a body is streamed. */

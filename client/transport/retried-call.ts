@@ -130,15 +130,12 @@ export class RetriedCall<T> {
 
   async #attempt(attempt: Attempt, call: Call<T>): Promise<T> {
     const { endpoint, token, sentMs, waitMs } = attempt;
-    const { host, known, probe, exchange } = this.#sender;
+    const { host, known, exchange } = this.#sender;
     const scope = openScope(host, [this.#signal], attemptTimeoutMs(this.#limits, sentMs) + waitMs);
     const onHeartbeat = this.#monitorEndpoint(attempt, call, scope);
     try {
       if (this.#unknownOutcome) {
-        if (this.#repeatSafety === "undetermined") {
-          await probe(endpoint, scope.signal);
-          known.hasFailover ??= false;
-        }
+        if (this.#repeatSafety === "undetermined") await this.#determineRepeatSafety(endpoint, scope.signal);
         if (this.#repeatSafety !== "safe") throw this.#unknownOutcome;
       }
       const result = await exchange(endpoint, call, token, scope.signal, onHeartbeat);
@@ -154,6 +151,13 @@ export class RetriedCall<T> {
     } finally {
       scope.close();
     }
+  }
+
+  /** The response to a probe says whether the store recognizes repeats. If it is silent on that, a repeat is unsafe. */
+  async #determineRepeatSafety(endpoint: Endpoint, signal: AbortSignal): Promise<void> {
+    const { known, probe } = this.#sender;
+    await probe(endpoint, signal);
+    known.hasFailover ??= false;
   }
 
   /** Ends an attempt early if its endpoint stops responding, and another attempt can follow. @returns what to call for each heartbeat */

@@ -113,12 +113,12 @@ export class QuotaManager {
   /** Like `admit`, for a command that may add data. Raises the alarm if it does not fit. */
   #admitAsLeader(command: CommandBody, bytes: number, lacksDisk: boolean): readonly Alarm[] {
     const { store, alarms } = this.#options;
-    const fits = !lacksDisk && this.#freeSpace(bytes, false);
+    const fits = !lacksDisk && this.#freeSpace(bytes, { partly: false });
     if (this.#isAlarmed()) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
     const raised = this.#raised();
     if (fits && raised.length === 0) return NONE;
 
-    if (store.isSpaceFreeing(command) && this.#mayExceed(bytes, lacksDisk)) {
+    if (store.isSpaceFreeing(command) && this.#makeRoomBeyondQuota(bytes, lacksDisk)) {
       const runsDespiteAlarm = store.rules >= 2;
       return runsDespiteAlarm ? NONE : raised;
     }
@@ -162,7 +162,7 @@ export class QuotaManager {
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     if (!isLeading()) this.#enforceFollowerQuota();
-    else if (store.alarms().length > 0) this.#freeSpace(this.#quotaBytes * (1 - DISARM_QUOTA_PART), true);
+    else if (store.alarms().length > 0) this.#freeSpace(this.#quotaBytes * (1 - DISARM_QUOTA_PART), { partly: true });
     this.#disarmAlarm();
     if (isLeading()) this.#options.alarms.disarmRemoved(this.#options.isRemoved);
   }
@@ -176,7 +176,7 @@ export class QuotaManager {
     const wasOver = this.#isOver;
     this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > Math.min(this.#configuredQuotaBytes(), this.#quotaBytes);
     if (!this.#isOver || !wasOver || store.alarms().some(({ alarm }) => alarm === "nospace")) return;
-    if (!this.#freeSpace(0, true)) alarms.raiseNoSpace("the space quota of this member is exceeded");
+    if (!this.#freeSpace(0, { partly: true })) alarms.raiseNoSpace("the space quota of this member is exceeded");
   }
 
   #disarmAlarm(): void {
@@ -200,20 +200,20 @@ export class QuotaManager {
     return raised;
   }
 
-  /** Whether a space-freeing transaction may be written although the store is full. */
-  #mayExceed(bytes: number, lacksDisk: boolean): boolean {
+  /** Deletes history for a space-freeing transaction in a full store. @returns whether it may be written */
+  #makeRoomBeyondQuota(bytes: number, lacksDisk: boolean): boolean {
     const { store } = this.#options;
     if (lacksDisk) return bytes <= SPACE_FREEING_BYTES_MAX;
-    this.#freeSpace(bytes, true);
+    this.#freeSpace(bytes, { partly: true });
     return store.sizeInUseBytes() + bytes <= this.#quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
   }
 
   /**
    * Frees space for a write by deleting history, as far as the retention allows.
-   * @param partly also delete history if that is not enough
+   * @param options.partly also delete history if that is not enough
    * @returns whether the write fits now
    */
-  #freeSpace(bytes: number, partly: boolean): boolean {
+  #freeSpace(bytes: number, { partly }: { readonly partly: boolean }): boolean {
     const { store } = this.#options;
     this.#pendingCompactions = this.#pendingCompactions.filter(({ revision }) => revision > store.compactedRevision);
     const size = this.#pendingCompactions.reduce((remaining, ahead) => remaining - ahead.bytes, store.sizeInUseBytes() + bytes);

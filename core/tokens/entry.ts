@@ -123,7 +123,8 @@ function placeOf({ own, acks }: RecipeKeys, isWild: boolean, { text, isKey }: Co
 /** @param changes those of one verb */
 function allowsChange(changes: Changes, need: Exclude<Need, "read">, place: Place): boolean {
   for (const pattern of Object.keys(changes)) {
-    const isAllowedThere = need === "write" || changes[pattern]!.includes(need);
+    const isAnyChangeEnough = need === "write";
+    const isAllowedThere = isAnyChangeEnough || changes[pattern]!.includes(need);
     if (isAllowedThere && covers(pattern, place)) return true;
   }
   return false;
@@ -134,7 +135,11 @@ function covers(pattern: string, { isInAcks, suffix, isKey }: Place): boolean {
   const isForAcks = pattern.startsWith("acks");
   if (isForAcks !== isInAcks) return false;
   const wanted = isForAcks ? pattern.slice("acks".length) : pattern;
-  if (wanted === "/*") return suffix.length > 1 && suffix[1] !== ".";
+  if (wanted === "/*") {
+    // The settings of a recipe begin with a dot. A prefix that ends at the slash contains them too.
+    const mayBeSetting = suffix.length <= 1 || suffix[1] === ".";
+    return !mayBeSetting;
+  }
   return wanted.endsWith("/") ? suffix.startsWith(wanted) : isKey && suffix === wanted;
 }
 

@@ -173,7 +173,7 @@ export const BUGS: readonly Mutant[] = [
     edits: [
       {
         file: "adapters/file-storage/file-log-storage.ts",
-        find: "await Promise.all([this.#rewriteLastBatch(log.lastBatch), this.#fileSystem.syncDirectory(this.#logDirectory)]);",
+        find: "await finishAll([this.#rewriteLastBatch(log.lastBatch), this.#fileSystem.syncDirectory(this.#logDirectory)]);",
         replace: "await this.#fileSystem.syncDirectory(this.#logDirectory);",
       },
     ],
@@ -184,7 +184,7 @@ export const BUGS: readonly Mutant[] = [
     edits: [
       {
         file: "adapters/file-storage/file-log-storage.ts",
-        find: "await Promise.all([this.#rewriteLastBatch(log.lastBatch), this.#fileSystem.syncDirectory(this.#logDirectory)]);",
+        find: "await finishAll([this.#rewriteLastBatch(log.lastBatch), this.#fileSystem.syncDirectory(this.#logDirectory)]);",
         replace: "await this.#rewriteLastBatch(log.lastBatch);",
       },
     ],

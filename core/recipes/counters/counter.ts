@@ -1,14 +1,14 @@
 /**
  * Counters: one number to which many clients add. An add is a compare-and-swap of the last known value; if another client was faster, the
- * response contains the new value for the next attempt. Each result is therefore a total that the counter really had, in the order of
- * commits.
+ * response contains the new value for the next attempt. Without shards, each result is therefore a total that the counter really had,
+ * in the order of commits.
  *
  *     /quorate/counters/<name>            the number, in decimal
  *     /quorate/counters/<name>/<shard>    with shards: the total is the sum of all these keys
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField, errConflict, errContended, isReason } from "../../errors.ts";
-import type { Compare, KeyRange, KeyValue, Operation, TxnRequest } from "../../store/command.ts";
+import type { Compare, KeyRange, KeyValue, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, deduplicate } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
@@ -24,7 +24,7 @@ const KIND = "counters";
 const INT64_MIN = -0x8000_0000_0000_0000n;
 const INT64_MAX = 0x7fff_ffff_ffff_ffffn;
 const SHARDS_MAX = 256;
-/** Additions to shards never wait for a bounded one. After this many lost races with them, it fails with `contended`. */
+/** Additions to shards never wait for a bounded one. If it loses more races than this against them, it fails with `contended`. */
 const SHARD_RACES_MAX = 16;
 const CONTENDED_RETRY_MS = 100;
 
@@ -148,13 +148,19 @@ async function add(context: RecipeContext, target: Target, n: bigint, options: A
       return withJson({ value: addition.total, revision: result.revision });
     }
 
-    const recorded = parts.recorded(parts.reads.length > 0 ? foundAt(result, 1) : []);
+    const { own, records, shards } = foundByReads(result, parts);
+    const recorded = parts.recorded(records);
     if (recorded !== undefined) return withJson({ value: BigInt(recorded.result), revision: recorded.revision });
-    const own = seenIn(foundAt(result, 0));
-    const isOwnKeyUnchanged = own.modRevision === basis?.own.modRevision;
-    if (isOwnKeyUnchanged) shardRaces++;
-    basis = { kind: "read", own, shards: foundAt(result, 1 + parts.reads.length) };
+    // If the key is as it was, only a shard can have stopped the attempt.
+    if (own.modRevision === basis?.own.modRevision) shardRaces++;
+    basis = { kind: "read", own, shards };
   }
+}
+
+/** Names the responses to the reads of `add`: the key, the dedup records if the call has an idempotency key, and the shards. */
+function foundByReads(result: TxnResult, { reads }: DedupParts): Pick<Basis, "own" | "shards"> & { readonly records: readonly KeyValue[] } {
+  const records = reads.length > 0 ? foundAt(result, 1) : [];
+  return { own: seenIn(foundAt(result, 0)), records, shards: foundAt(result, 1 + reads.length) };
 }
 
 /**

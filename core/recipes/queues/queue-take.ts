@@ -76,7 +76,11 @@ export async function takeFor(
   await new Take(context, name, requests, { visibilityMs, pop, signal, beside, watchesGroup, readsLocally, pauseOthers }).run();
 }
 
-/** `gone` if another client was faster; `overtaken` if another message goes first, or the first one may not be claimed now. */
+/**
+ * - `gone`: another client was faster, or a receipt has expired. The following messages of the scan may still be claimed.
+ * - `overtaken`: another message goes first, the first one may not be claimed now, or a request was a repeat. A new scan is needed.
+ * - `tooLarge`: the messages have to be claimed in smaller parts.
+ */
 type ClaimOutcome = "claimed" | "gone" | "overtaken" | "tooLarge";
 
 /** Pauses the takes of other members. @returns a function that resumes them */

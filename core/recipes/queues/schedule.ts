@@ -394,9 +394,9 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
   const { name, modRevision, queue, nextAtMs: dueMs } = schedule;
   const now = context.host.clockMs();
   const capacity = await queueCapacity(context, queue, options);
-  const isDue = dueMs !== null;
-  const isSkipped = isDue && schedule.overlap === "skip" && (await hasUnfinishedRun(context, schedule, options));
-  const waitsForCapacity = isDue && !isSkipped && capacity.free < 1 && schedule.catchUp !== "none";
+  const hasTime = dueMs !== null;
+  const isSkipped = hasTime && schedule.overlap === "skip" && (await hasUnfinishedRun(context, schedule, options));
+  const waitsForCapacity = hasTime && !isSkipped && capacity.free < 1 && schedule.catchUp !== "none";
   if (waitsForCapacity) {
     if (options.onFull === undefined) return now + FULL_MS;
     options.onFull(schedule);
@@ -405,7 +405,7 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
 
   let firing: Firing | undefined;
   try {
-    firing = isDue
+    firing = hasTime
       ? planDueRuns(schedule, dueMs, nextTick, { now, isSkipped, free: capacity.free, missedBeforeMs: options.missedBeforeMs })
       : planFirstRun(schedule, nextTick, options.writtenAtMs?.(schedule) ?? now);
   } catch (error) {

@@ -264,12 +264,9 @@ interface FromOptions extends CallOptions {
  */
 export async function* subscribe(context: RecipeContext, name: string, options: FromOptions = {}): AsyncGenerator<TopicStep, void, void> {
   warnUnknown(context.host, "topic.subscribe", options, ["after", "signal", "read"]);
-  const { after, signal } = options;
-  const readRevision = async (): Promise<number> => (await readEvents(context, name, { limit: 1, signal })).revision;
+  const { signal } = options;
   try {
-    const starting = { signal, isLongLived: true };
-    let cursor = parseAfter(after ?? (await firstResponse(context, readRevision, starting)));
-    if (after !== undefined) await untilReachable(context, readRevision, starting);
+    let cursor = await startCursor(context, name, options);
     if (cursor === 0 && !signal?.aborted) cursor = yield* catchUp(context, name, "beginning", options);
     // The watch delivers all events, unless the history after the cursor is gone. The retained events then have to be read.
     while (!signal?.aborted) {
@@ -291,6 +288,16 @@ export async function* subscribe(context: RecipeContext, name: string, options: 
   } catch (error) {
     if (!signal?.aborted) throw error;
   }
+}
+
+/** The given cursor, or else the current revision. Either way, this fails if the store cannot be reached. */
+async function startCursor(context: RecipeContext, name: string, { after, signal }: FromOptions): Promise<number> {
+  const readRevision = async (): Promise<number> => (await readEvents(context, name, { limit: 1, signal })).revision;
+  const starting = { signal, isLongLived: true };
+  if (after === undefined || after === null) return firstResponse(context, readRevision, starting);
+  const cursor = parseAfter(after);
+  await untilReachable(context, readRevision, starting);
+  return cursor;
 }
 
 /**

@@ -119,8 +119,7 @@ export async function registerEntry(
         const result = await putEntry(writer, registration, flag, step);
         const { succeeded, revision } = result;
         if (!succeeded && target.flag) flag = await readFlag(context, target.flag);
-        const kv = foundAt(result, 0)[0] ?? foundAt(result, 1)[0];
-        step = nextStep(registration, flag, { kv, revision, write: step, succeeded });
+        step = nextStep(registration, flag, { kv: keyAfterPut(result), revision, write: step, succeeded });
         break;
       }
       case "deleteReplaced":
@@ -179,7 +178,7 @@ function encodeUpdate(registration: Registration, flag: FlagState, stored: Value
   return encode(registration, flag.apply(merged, stored));
 }
 
-/** @returns a result with the key in its second response, or after a failed comparison in its first @throws QuorateError `sessionLost` */
+/** Writes the key on condition, and reads it either way. @throws QuorateError `sessionLost` */
 function putEntry(context: RecipeContext, registration: Registration, flag: FlagState, write: Write): Promise<TxnResult & AsOf> {
   const { key, value, session, lease, options } = registration;
   const { current } = write;
@@ -197,6 +196,11 @@ function putEntry(context: RecipeContext, registration: Registration, flag: Flag
   const changesLease = current !== undefined && current.lease !== lease;
   const emptiedLease = changesLease && options.isOwnLease?.(current.lease) === true ? current.lease : undefined;
   return commitAndRevoke(context, emptiedLease, send, ({ succeeded }) => succeeded);
+}
+
+/** In the result of `putEntry`, the read is the only operation after a failed comparison, and otherwise follows the put. */
+function keyAfterPut(result: TxnResult): KeyValue | undefined {
+  return foundAt(result, 0)[0] ?? foundAt(result, 1)[0];
 }
 
 function conflictWith({ prefix, id }: RegistryTarget, kv: KeyValue): QuorateError {

@@ -406,16 +406,17 @@ export class WatchHub {
     const batch = new HistoryBatch(this.#tally.limits.historyScanMax, bytesMax);
     const longRecord = this.#readHistory(watcher, group, batch);
     const isEmpty = batch.events.length === 0;
-    if (longRecord === undefined) {
-      assert(watcher.next > before, () => `reading the history from revision ${before} on made no progress`);
-      assert(
-        watcher.next <= this.#store.revision + 1,
-        () => `a watcher has read the history up to ${watcher.next}, which does not exist yet`,
-      );
-      if (isEmpty && watcher.next >= group.from) return undefined;
-    } else if (isEmpty) return this.#takeLong(watcher, group, longRecord);
+    // A long revision is returned by itself, so after other events it waits for the next take.
+    if (longRecord !== undefined && isEmpty) return this.#takeLong(watcher, group, longRecord);
+    this.#assertAdvanced(watcher, before);
+    if (isEmpty && watcher.next >= group.from) return undefined;
     watcher.isDense = batch.events.length >= Math.max(DENSE, (watcher.next - before) / DENSE);
     return batch.asTake(watcher.next - 1);
+  }
+
+  #assertAdvanced({ next }: HubWatcher, before: number): void {
+    assert(next > before, () => `reading the history from revision ${before} on made no progress`);
+    assert(next <= this.#store.revision + 1, () => `a watcher has read the history up to ${next}, which does not exist yet`);
   }
 
   /** @returns the revision to report if a compaction has removed what the watcher needs */

@@ -69,31 +69,56 @@ export async function findServiceProblems(services: V1Services, peers: PeerFacts
   const demand = await demandOf(services, peers);
   const scan = await scanServices(services);
   const { registered, lost, required, retired } = scan;
-  const nowMs = services.host.clockMs();
   const down: DownService[] = [];
   const unknown: Bytes[] = [];
   for (const segment of new Set([...demand.keys(), ...required.keys(), ...lost.keys(), ...registered.keys()])) {
-    const instances = registered.get(segment) ?? [];
-    if (instances.some(isUsable) || retired.has(segment)) continue;
-    const unmet = demand.get(segment) ?? [];
-    const isRequired = required.has(segment);
-    const since = unmet.findLast((one) => one.since !== undefined)?.since ?? (await unusableSince(services, scan, segment));
-    // If the history no longer has the loss, it is not recent.
-    const hasLasted = since === undefined || nowMs - since >= SUSTAINED_MS;
-    if (isRequired && !hasLasted && unmet.length === 0) continue;
-    const asked = isRequired || unmet.length > 0;
-    const { instances: all = [], omitted = 0 } = lost.get(segment) ?? {};
-    const expired = asked ? [...all] : recentLosses(all, nowMs);
-    const isKnown = isRequired || unmet.some((one) => one.isKnown);
-    const cause = downCauseOf(instances, expired) ?? (isKnown ? "removed" : undefined);
-    const found = { segment, service: nameOfSegment(segment), asked, since, expired, omitted: expired.length === 0 ? 0 : omitted };
-    if (cause !== undefined)
-      down.push({ ...found, cause, ...(isRequired && { required: true }), callers: callersOf(services, segment, unmet) });
-    else if (asked) unknown.push(segment);
+    const isServed = registered.get(segment)?.some(isUsable) === true;
+    if (isServed || retired.has(segment)) continue;
+    const verdict = await judgeUnusable(services, scan, segment, demand.get(segment) ?? []);
+    if (verdict === "unknown") unknown.push(segment);
+    else if (verdict !== "harmless") down.push(verdict);
   }
   const downSegments = new Set(down.map(({ segment }) => segment));
   const short = requiredServices(scan).filter(({ segment, usable, min }) => usable < min && !downSegments.has(segment));
   return { down: down.toSorted((a, b) => rankOf(a) - rankOf(b) || (b.since ?? 0) - (a.since ?? 0)), unknown: unknown.toSorted(), short };
+}
+
+/**
+ * Judges a name without a usable instance.
+ * @param unmet the reports of the members at which callers keep asking for it
+ * @returns `unknown` if they do, but nothing shows that it is a service
+ */
+async function judgeUnusable(
+  services: V1Services,
+  scan: ServiceScan,
+  segment: Bytes,
+  unmet: readonly UnmetDemand[],
+): Promise<DownService | "unknown" | "harmless"> {
+  const nowMs = services.host.clockMs();
+  const isRequired = scan.required.has(segment);
+  const isAskedFor = unmet.length > 0;
+  const since = unmet.findLast((one) => one.since !== undefined)?.since ?? (await unusableSince(services, scan, segment));
+  // If the history no longer has the loss, it is not recent.
+  const isRecent = since !== undefined && nowMs - since < SUSTAINED_MS;
+  if (isRequired && !isAskedFor && isRecent) return "harmless";
+
+  const isNeeded = isRequired || isAskedFor;
+  const { instances: allExpired = [], omitted = 0 } = scan.lost.get(segment) ?? {};
+  const expired = isNeeded ? [...allExpired] : recentLosses(allExpired, nowMs);
+  const isKnown = isRequired || unmet.some((one) => one.isKnown);
+  const cause = downCauseOf(scan.registered.get(segment) ?? [], expired) ?? (isKnown ? "removed" : undefined);
+  if (cause === undefined) return isNeeded ? "unknown" : "harmless";
+  return {
+    segment,
+    service: nameOfSegment(segment),
+    asked: isNeeded,
+    since,
+    expired,
+    omitted: expired.length === 0 ? 0 : omitted,
+    cause,
+    ...(isRequired && { required: true }),
+    callers: callersOf(services, segment, unmet),
+  };
 }
 
 /** The required services, in the order of their keys. */
