@@ -1,4 +1,5 @@
 /** Tells the store which services must be up. Otherwise it judges a service by whether callers ask for it. */
+import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
@@ -14,10 +15,11 @@ export interface RequireServiceOptions extends CallOptions {
 
 /**
  * Requires a service: it is reported as down when it has had no usable instance for 20 seconds, even if nobody asks for it, or it has never
- * started. The store keeps this until you end it, or retire the service.
+ * started. The store keeps this until you end it.
  * @throws QuorateError `badField`; `unsupported` with etcd
  */
 export async function requireService(context: RecipeContext, name: string, options: RequireServiceOptions = {}): Promise<void> {
+  if (typeof options !== "object") throw errBadField("options", "options: must be an object, such as { min: 2 }");
   warnUnknown(context.host, "services.require", options, ["min", "signal"]);
   const path = pathWith(`/v1/required-services/${segmentOf(name)}`, { min: options.min });
   return serverOf(context, "requireService").call(
@@ -34,8 +36,8 @@ export async function stopRequiringService(context: RecipeContext, name: string,
 }
 
 /**
- * Retires a service: it is not reported as down, whoever asks for it, until an instance registers again. This ends its requirement, and
- * callers stop using its expired instances.
+ * Retires a service: it is not reported as down, whoever asks for it, until an instance registers again. A requirement then applies
+ * again. Callers stop using its expired instances.
  * @throws QuorateError `conflict` if it has a usable instance; `nothingThere` if the store knows neither an instance nor a caller of it
  */
 export async function retireService(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {

@@ -95,7 +95,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await linesOf(admin("doctor"), /orders/)).toEqual([]);
   });
 
-  test("service require lasts across a restart, needs the grant of the service, and ends with --off or a retirement", async () => {
+  test("service require lasts across a restart, needs the grant of the service, and ends with --off", async () => {
     await send("PUT", "services/edge/a?ttl=1h", { address: "127.0.0.1" });
     expect(await admin("service require edge --min 2")).toMatchObject({
       code: 0,
@@ -120,7 +120,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await admin("service require edge --off")).toMatchObject({ code: 0, stdout: "edge is no longer required\n" });
     await send("PUT", "required-services/edge");
     await admin("service remove edge a");
-    expect((await admin("service remove edge")).stdout).toBe("edge is retired until an instance registers, and is no longer required\n");
+    expect((await admin("service remove edge")).stdout).toBe("edge is retired until an instance registers, and then required again\n");
     expect((await admin("service list edge")).stderr).toContain("edge is retired");
     for (const flags of ["--min 0", "--min 2 --off"]) expect(await admin(`service require edge ${flags}`)).toMatchObject({ code: 128 });
   });

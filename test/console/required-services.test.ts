@@ -98,8 +98,9 @@ describe.skipIf(chromiumProgram === undefined)("the console of an app", () => {
     await confirm("Retire");
     await untilState("retired");
     await page.getByRole("link", { name: "Services", exact: true }).waitFor();
-    expect(await statements()).toEqual({ required: [], retired: [name] });
-    expect(await page.locator("main .bar button").allTextContents()).toEqual(["Require …"]);
+    expect(await statements()).toEqual({ required: [{ service: name, min: 1, usable: 0 }], retired: [name] });
+    expect(await page.locator("main .bar button").allTextContents()).toEqual(["Change the minimum …", "Stop requiring …"]);
+    await send("DELETE", `required-services/${encodeURIComponent(name)}`);
   });
 
   test("warns of fewer instances than the minimum, until the service is no longer required", async () => {

@@ -57,7 +57,7 @@ test.for(LOSSES)("expired instances are not removed if the lock is lost %s", asy
   expect(await guarded("DELETE", "expired-services/first")).toMatch(/^204/);
   await lose(held);
   expect(await guarded("DELETE", "expired-services/second")).toMatch(STALE);
-  expect((await send("GET", "expired-services")).match(/first|second/g)).toEqual(["second"]);
+  expect(Object.keys(store.keys("/quorate/expired-services/"))).toEqual([expect.stringMatching(/second$/)]);
 });
 
 test.for(LOSSES)("a schedule is not resumed if the lock is lost %s", async ([, lose]) => {

@@ -49,8 +49,8 @@ export function ServiceStatements({ name, health, onDone }: StatementsProps) {
           done={`${shownName} is retired.`}
           onDone={onDone}
         >
-          It is no longer down or required, and its expired instances are forgotten. It raises no alert, whoever asks for it, until an
-          instance registers again.
+          Its expired instances are forgotten. Until an instance registers again, it raises no alert, even if it is required or callers ask
+          for it.
         </Confirm>
       )}
     </div>

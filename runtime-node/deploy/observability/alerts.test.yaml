@@ -585,6 +585,22 @@ tests:
         exp_samples:
           - { labels: '{alertname="QuorateServiceDown",name="orders"}', value: 1 }
           - { labels: '{alertname="QuorateMajorityDown"}', value: 1 }
+  - name: a restart between two scrapes, which forgets the callers of a service, does not resolve its outage
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x20" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x20" }
+      - { series: 'process_start_time_seconds{job="quorate",instance="a"}', values: "0x9 590x10" }
+      - { series: 'quorate_service_outage{job="quorate",instance="a",name="orders",namespace="shop"}', values: "1x9 stale 1x3 stale" }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - { labels: '{alertname="QuorateServiceDown",name="orders"}', value: 1 }
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
   - name: a name without a known instance is one warning, however many members report it
     interval: 1m
     input_series:

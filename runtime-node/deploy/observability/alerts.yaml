@@ -28,11 +28,16 @@ groups:
       # If all targets disappear, this lasts until QuorateNoMembers has fired.
       - record: quorate:cluster_leaderless
         expr: group by (job, release) (last_over_time(up{job="quorate"}[5m])) unless on (job, release) etcd_server_has_leader{job="quorate"} == 1
-      # A member that stops takes its metrics with it, which does not mean that the problems that it has reported are over.
+      # A member that stops takes its metrics with it, which does not mean that the problems that it has reported are over. After a
+      # start, it has to meet its callers again.
       - record: quorate:alert_held
         expr: |
           ALERTS{job="quorate", alertstate="firing"}
-            and on (job, release) (quorate:cluster_leaderless or (up{job="quorate"} == 0 and max_over_time(up{job="quorate"}[2m]) == 1))
+            and on (job, release) (
+              quorate:cluster_leaderless
+                or (up{job="quorate"} == 0 and max_over_time(up{job="quorate"}[2m]) == 1)
+                or abs(time() - process_start_time_seconds{job="quorate"}) < 120
+            )
       # A pending pod has no address, so Prometheus drops its target instead of reporting `up` as 0.
       # The first part finds a cluster that has disappeared within a day. The second has no time limit, but only applies if none is left.
       - alert: QuorateNoMembers

@@ -9,6 +9,7 @@ import type { RevisionRecord } from "../../../store/version-store-port.ts";
 import type { Watcher } from "../../../store/watch/watcher.ts";
 import { hasKeys, readKey } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
+import { parseRecord, recordKey } from "./expiry-records.ts";
 import { contextAs } from "./job-context.ts";
 import { LeaderJob } from "./leader-job.ts";
 import { SERVICES, countInstances, instanceAt, instancesUnder, segmentOfInstance } from "./service-scans.ts";
@@ -44,7 +45,9 @@ export class RetirementJob extends LeaderJob {
   }
 
   protected override isIdle({ key }: KeyValue): boolean {
-    return !hasKeys(this.#services.member.store, instancesUnder(segmentOfRetirement(key)));
+    const { store } = this.#services.member;
+    const segment = segmentOfRetirement(key);
+    return !hasKeys(store, instancesUnder(segment)) && !hasKeys(store, oneKey(recordKey(segment)));
   }
 
   protected get nextAtMs(): null {
@@ -107,6 +110,9 @@ export class RetirementJob extends LeaderJob {
   async #isEndedByAny(retirement: KeyValue): Promise<boolean> {
     if (this.isIdle(retirement)) return false;
     const segment = segmentOfRetirement(retirement.key);
+    // It may have come and expired while a release before 0.10 was leading.
+    const expired = parseRecord(readKey(this.#services.member.store, recordKey(segment)))?.instances ?? [];
+    if (expired.some(({ incarnation }) => incarnation > retirement.modRevision)) return true;
     return (await countInstances(this.#services, segment, (instance) => isEndedBy(retirement, instance), 1)) > 0;
   }
 

@@ -79,7 +79,9 @@ export async function findServiceProblems(services: V1Services, peers: PeerFacts
     else if (verdict !== "harmless") down.push(verdict);
   }
   const downSegments = new Set(down.map(({ segment }) => segment));
-  const short = requiredServices(scan).filter(({ segment, usable, min }) => usable < min && !downSegments.has(segment));
+  const short = requiredServices(scan).filter(
+    ({ segment, usable, min }) => usable < min && !downSegments.has(segment) && !retired.has(segment),
+  );
   return { down: down.toSorted((a, b) => rankOf(a) - rankOf(b) || (b.since ?? 0) - (a.since ?? 0)), unknown: unknown.toSorted(), short };
 }
 

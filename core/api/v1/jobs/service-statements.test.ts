@@ -5,6 +5,7 @@ import type { Incident, ServiceRecords } from "../../../../client/diagnosis/inci
 import { TestStore } from "../../../../testing/test-store.ts";
 import { RETIREMENTS_MAX } from "./service-statements.ts";
 
+const EXPIRED = "/quorate/expired-services/";
 const RETIRED = "/quorate/retired-services/";
 
 let store: TestStore;
@@ -118,8 +119,12 @@ describe("a required service", () => {
   });
 });
 
+test("a minimum that is given instead of the options is refused", async () => {
+  await expect(store.run(q.services.require("web", 2 as never))).rejects.toMatchObject({ reason: "badField" });
+});
+
 describe("a retired service", () => {
-  test.each(LOSSES)("whose instance is %s is no longer down or required, whoever asks", async (cause, lose) => {
+  test.each(LOSSES)("whose instance is %s is no longer down, whoever asks", async (cause, lose) => {
     await register("a");
     await requireWeb();
     await lose();
@@ -130,7 +135,29 @@ describe("a retired service", () => {
     await store.run(store.compact());
     await keepAsking();
     expect(await findings()).toEqual([]);
-    expect(await records()).toMatchObject({ services: [], outages: [], unusable: [], required: [], retired: ["web"] });
+    expect(await records()).toMatchObject({ services: [], outages: [], unusable: [], retired: ["web"] });
+  });
+
+  test("that was required is required again once an instance has registered", async () => {
+    await requireWeb(2);
+    await retireWeb();
+    await store.advance(60_000);
+    expect(await findings()).toEqual([]);
+    await register("a");
+    expect(await findings()).toEqual(["short web 1/2"]);
+    await deregister("a");
+    await store.advance(21_000);
+    expect(await findings()).toEqual(["down web removed"]);
+  });
+
+  test("is no longer retired if an instance has come and expired under a leader of an earlier release", async () => {
+    await register("a", {}, "2s");
+    await store.advance(3_000);
+    const record = store.keys()[`${EXPIRED}web`]!.replace(/"incarnation":\d+/, '"incarnation":1000000');
+    await store.run(q.kv.put(`${EXPIRED}web`, record));
+    await store.run(q.kv.put(`${RETIRED}web`, ""));
+    await store.advance(1_000);
+    expect(store.keys(RETIRED)).toEqual({});
   });
 
   test("stays retired when its last, critical instance changes and expires", async () => {
@@ -178,13 +205,15 @@ describe("a retired service", () => {
     expect(await records()).toMatchObject({ required: [{ service: "web" }], retired: [] });
   });
 
-  test("displaces the oldest one at the limit", async () => {
+  test("displaces the oldest one at the limit, and its requirement with it", async () => {
+    await store.run(q.services.require("oldest"));
     await store.run(q.kv.put(`${RETIRED}oldest`, ""));
     await store.run(Promise.all(Array.from({ length: RETIREMENTS_MAX - 1 }, (_, n) => q.kv.put(`${RETIRED}preview-${n}`, ""))));
     await requireWeb();
     await retireWeb();
     const { retired } = await records();
     expect([retired!.length, retired!.includes("web"), retired!.includes("oldest")]).toEqual([RETIREMENTS_MAX, true, false]);
+    expect((await records()).required).toMatchObject([{ service: "web" }]);
   });
 });
 

@@ -121,7 +121,7 @@ function statementLines({ outages = [], required = [], retired = [] }: ServiceRe
   if (name !== undefined && retired.includes(name)) return [`${lineOf(name)} is retired until an instance registers`];
   const down = new Set(outages.map(({ service }) => service));
   return required
-    .filter(({ service }) => (name ?? service) === service && !down.has(service))
+    .filter(({ service }) => (name ?? service) === service && !down.has(service) && !retired.includes(service))
     .map(({ service, min, usable }) => {
       if (usable < min) return `${lineOf(service)} is required, and has only ${usable} of ${min} usable instances`;
       return `${lineOf(service)} is required${min === 1 ? "" : `, with at least ${min} instances`}`;

@@ -11,8 +11,8 @@ import { readRecords, removeExpired, removedText } from "./service-expired.ts";
 
 const NOTES = `
 A required service is down when it has had no usable instance for 20 seconds, even if nobody asks the store for it, as behind a proxy, or it
-has never started. The store keeps this until you pass --off, or retire the service with "quorate service remove". Repeating the command
-replaces --min. This needs the grant services:NAME:register.`;
+has never started. The store keeps this until you pass --off. Repeating the command replaces --min. "quorate service remove" suspends it
+until an instance registers again. This needs the grant services:NAME:register.`;
 
 const UPGRADE = "this server cannot require or retire services. Upgrade all members to Quorate 0.10 first";
 const STILL_USABLE = "it has a usable instance. Stop its instances first, or remove one by adding its ID";
@@ -77,9 +77,9 @@ export async function retire(run: Run, name: string): Promise<void> {
     await removeExpired(run, name, undefined);
     return printError(refusal);
   }
-  const wasRequired = records?.required?.some(({ service }) => service === name) === true;
+  const isRequired = records?.required?.some(({ service }) => service === name) === true;
   if (hasExpired) print.write(utf8Encode(removedText(name)));
-  print.write(utf8Encode(`${shownName} is retired until an instance registers${wasRequired ? ", and is no longer required" : ""}\n`));
+  print.write(utf8Encode(`${shownName} is retired until an instance registers${isRequired ? ", and then required again" : ""}\n`));
 }
 
 /** An unknown service has the same reason. */

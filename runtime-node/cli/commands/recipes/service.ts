@@ -123,7 +123,7 @@ const REMOVE_NOTES = `
 This needs the grant services:NAME:register, but not the secret of the instance. A process that keeps its instance registered adds it again.
 To take a running instance out of traffic, use "quorate service maintenance".
 
-Without an ID, the service is retired: it is no longer required, and is not reported as down, whoever asks for it, until an instance registers
+Without an ID, the service is retired: it is not reported as down, even if it is required or callers ask for it, until an instance registers
 again. Its expired instances are removed, so callers that have kept using them stop. A service with a usable instance is not retired, and only
 loses its expired ones.
 

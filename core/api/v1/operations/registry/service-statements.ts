@@ -62,7 +62,7 @@ const stopRequiring = operation("DELETE", "/v1/required-services/{name}", () => 
 const retire = operation("PUT", "/v1/retired-services/{name}", () => ({
   group: GROUPS.services,
   summary: "Retires a service: it is not down, whoever asks for it, until an instance registers again.",
-  description: `This ends its requirement, and forgets its expired instances. Returns 409 if it has a usable instance, and 404 if the store knows neither an instance nor a caller of it. The last ${RETIREMENTS_MAX} retirements are kept.`,
+  description: `This forgets its expired instances. A requirement stays, and applies again when the retirement ends. Returns 409 if it has a usable instance, and 404 if the store knows neither an instance nor a caller of it. The last ${RETIREMENTS_MAX} retirements are kept.`,
   params: serviceParams,
   replies: { 204: { description: "The service is retired." } },
   handle: async (call) => {
@@ -73,7 +73,7 @@ const retire = operation("PUT", "/v1/retired-services/{name}", () => ({
       throw errConflict(`the service ${quoted} has a usable instance. To retire it, stop or remove its instances first`);
     if (!(await isKnown(services, segment))) throw errNoSuch(`no service ${quoted} is known`);
     const room = await makeRoomFor(services, segment);
-    await write(call, [putOp(retirementKey(segment), EMPTY), deleteOp(oneKey(requirementKey(segment))), ...room]);
+    await write(call, [putOp(retirementKey(segment), EMPTY), ...room]);
     call.member.audit?.record({ operation: "serviceRetire", subject: params.name });
     await forgetExpired(call, params.name, undefined);
     return empty(204);
@@ -103,11 +103,14 @@ async function isKnown(services: V1Services, segment: Bytes): Promise<boolean> {
   return isAskedFor || (await demandReviewOf(services).readLosses()).has(segment);
 }
 
-/** Deletes the oldest retirement if the limit is reached. At most two, because concurrent requests can exceed it. */
+/**
+ * Deletes the oldest retirement if the limit is reached, with the requirement that it has suspended. At most two, because concurrent
+ * requests can exceed the limit.
+ */
 async function makeRoomFor(services: V1Services, segment: Bytes): Promise<Operation[]> {
-  const others = [...(await readStatements(services, RETIREMENTS)).values()].filter(({ key }) => key !== retirementKey(segment));
-  const excess = others.toSorted((a, b) => b.modRevision - a.modRevision).slice(RETIREMENTS_MAX - 1);
-  return excess.slice(-2).map(({ key }) => deleteOp(oneKey(key)));
+  const others = [...(await readStatements(services, RETIREMENTS))].filter(([other]) => other !== segment);
+  const excess = others.toSorted(([, a], [, b]) => b.modRevision - a.modRevision).slice(RETIREMENTS_MAX - 1);
+  return excess.slice(-2).flatMap(([oldest]) => [deleteOp(oneKey(retirementKey(oldest))), deleteOp(oneKey(requirementKey(oldest)))]);
 }
 
 export const statementOperations = [startRequiring, stopRequiring, retire] as const;
