@@ -67,6 +67,16 @@ describe("a scheduled message", () => {
     expect([range.mock.calls.map(([{ limit }]) => limit), await queueLength()]).toEqual([[PAGE_KEYS, PAGE_KEYS], 1]);
   });
 
+  test("with catchUp none is that of the newest run, if several are within the tolerance", async () => {
+    await declare({ everyMs: 2_000, catchUp: "none" });
+    await fire();
+    const firstMs = (await read()).nextAtMs!;
+    await lab.advance(6_500);
+    await fire();
+    const [newest] = (await read()).runs!;
+    expect([newest!.scheduledAt, await queueLength()]).toEqual([Math.floor(firstMs + 4_000), 1]);
+  });
+
   test("is sent once, even if responses are lost", async () => {
     await withEachFault(
       async (one, client) => {

@@ -481,7 +481,13 @@ function due(
     if (dueMs > ms) return dueMs;
     return everyMs === undefined ? nextTick(schedule, ms) : dueMs + (Math.floor((ms - dueMs) / everyMs) + 1) * everyMs;
   };
-  const atMs = catchUp === "one" ? dueMs : firstAfter(missedBeforeMs);
+  /** A run is also missed once the next one is due. The added millisecond keeps rounding from finding the same run again. */
+  const newestInTime = (): number | null => {
+    let newestMs: number | null = null;
+    for (let ms = firstAfter(missedBeforeMs); ms !== null && ms <= now; ms = firstAfter(ms + 1)) newestMs = ms;
+    return newestMs;
+  };
+  const atMs = catchUp === "one" ? dueMs : newestInTime();
   return { times: atMs !== null && atMs <= now && most > 0 ? [atMs] : [], nextAtMs: firstAfter(now) };
 }
 
