@@ -71,6 +71,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
   [
     "short",
     [
+      "bench/gateway/guide-gateway.test.ts",
       "core/api/v1/long-recipes.test.ts",
       "core/api/v3/services/long-reply.test.ts",
       "runtime-node/{config/config-file,one-arena,process,process/v8-tuning}.test.ts",
