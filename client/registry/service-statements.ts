@@ -38,7 +38,8 @@ export async function stopRequiringService(context: RecipeContext, name: string,
 /**
  * Retires a service: it is not reported as down, whoever asks for it, until an instance registers again. A requirement then applies
  * again. Callers stop using its expired instances.
- * @throws QuorateError `conflict` if it has a usable instance; `nothingThere` if the store knows neither an instance nor a caller of it
+ * @throws QuorateError `conflict` if it has an instance that is not draining; `nothingThere` if the store knows neither an instance nor a
+ * caller of it
  */
 export async function retireService(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
   warnUnknown(context.host, "services.retire", options, ["signal"]);

@@ -116,7 +116,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     for (const path of ["expired-services", "incident"])
       expect(await (await send("GET", path, undefined, stranger)).text()).not.toContain("edge");
 
-    expect(await admin("service remove edge")).toMatchObject({ code: 1, stderr: expect.stringContaining("it has a usable instance") });
+    expect(await admin("service remove edge")).toMatchObject({ code: 1, stderr: expect.stringContaining("it still has an instance") });
     expect(await admin("service require edge --off")).toMatchObject({ code: 0, stdout: "edge is no longer required\n" });
     await send("PUT", "required-services/edge");
     await admin("service remove edge a");

@@ -1,6 +1,5 @@
 /** The operator's two statements about a service: that it must be up, or that it is retired. Both need the grant of maintenance. */
 import { useState } from "preact/hooks";
-import { isUsable } from "../../../core/recipes/registry/services.ts";
 import type { ApiCall } from "../../api.ts";
 import { Action, Confirm } from "../action.tsx";
 import { Field, Form } from "../form.tsx";
@@ -22,7 +21,7 @@ interface StatementsProps {
 export function ServiceStatements({ name, health, onDone }: StatementsProps) {
   const { state, min, instances = [] } = health ?? {};
   const shownName = inText(name);
-  const canRetire = state !== "retired" && !instances.some(isUsable);
+  const canRetire = state !== "retired" && instances.every(({ status }) => status === "draining");
   return (
     <div class="bar">
       <OpenDialog trigger={min === undefined ? "Require …" : "Change the minimum …"} title={`Require ${shownName}`}>

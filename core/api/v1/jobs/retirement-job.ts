@@ -123,7 +123,7 @@ export class RetirementJob extends LeaderJob {
 
 const segmentOfRetirement = (key: Bytes): Bytes => key.slice(RETIREMENTS.key.length) as Bytes;
 
-/** A service can be retired while its last instances are still draining or critical. Those end nothing unless they recover. */
+/** A service can be retired while its last instances are still draining. Those end nothing unless they become usable again. */
 const isEndedBy = (retirement: KeyValue, instance: Instance): boolean =>
   instance.incarnation > retirement.modRevision || isUsable(instance);
 

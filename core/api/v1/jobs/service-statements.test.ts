@@ -124,19 +124,22 @@ test("a minimum that is given instead of the options is refused", async () => {
 });
 
 describe("a retired service", () => {
-  test.each(LOSSES)("whose instance is %s is no longer down, whoever asks", async (cause, lose) => {
-    await register("a");
-    await requireWeb();
-    await lose();
-    await keepAsking();
-    expect(await findings()).toEqual([`down web ${cause}`]);
-    await retireWeb();
-    expect(await findings()).toEqual([]);
-    await store.run(store.compact());
-    await keepAsking();
-    expect(await findings()).toEqual([]);
-    expect(await records()).toMatchObject({ services: [], outages: [], unusable: [], retired: ["web"] });
-  });
+  test.each(LOSSES.filter(([cause]) => cause !== "critical"))(
+    "whose instance is %s is no longer down, whoever asks",
+    async (cause, lose) => {
+      await register("a");
+      await requireWeb();
+      await lose();
+      await keepAsking();
+      expect(await findings()).toEqual([`down web ${cause}`]);
+      await retireWeb();
+      expect(await findings()).toEqual([]);
+      await store.run(store.compact());
+      await keepAsking();
+      expect(await findings()).toEqual([]);
+      expect(await records()).toMatchObject({ services: [], outages: [], unusable: [], retired: ["web"] });
+    },
+  );
 
   test("that was required is required again once an instance has registered", async () => {
     await requireWeb(2);
@@ -160,8 +163,8 @@ describe("a retired service", () => {
     expect(store.keys(RETIRED)).toEqual({});
   });
 
-  test("stays retired when its last, critical instance changes and expires", async () => {
-    await register("a", { status: "critical" }, "10s");
+  test("stays retired when its last, draining instance changes and expires", async () => {
+    await register("a", { status: "draining" }, "10s");
     await retireWeb();
     await send("PATCH", "services/web/a", { version: "2" });
     await keepAsking();
@@ -172,7 +175,7 @@ describe("a retired service", () => {
     ["an instance has registered", () => register("b", { status: "draining" }).then(() => deregister("b"))],
     ["its instance has recovered", () => send("PATCH", "services/web/a", { status: "passing" })],
   ])("can be down again once %s", async (_, comeBack) => {
-    await register("a", { status: "critical" });
+    await register("a", { status: "draining" });
     await retireWeb();
     await store.advance(1_000);
     await comeBack();
@@ -203,6 +206,14 @@ describe("a retired service", () => {
     await requireWeb();
     await expect(retireWeb()).rejects.toMatchObject({ reason: "conflict" });
     expect(await records()).toMatchObject({ required: [{ service: "web" }], retired: [] });
+  });
+
+  test("cannot have a critical instance, so that a script that cleans up after a failed release hides no outage", async () => {
+    await register("old", {}, "2s");
+    await register("new", { status: "critical" });
+    await keepAsking();
+    await expect(retireWeb()).rejects.toMatchObject({ reason: "conflict" });
+    expect(await findings()).toEqual([expect.stringContaining("down web")]);
   });
 
   test("displaces the oldest one at the limit, and its requirement with it", async () => {

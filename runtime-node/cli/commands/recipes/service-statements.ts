@@ -15,7 +15,7 @@ has never started. The store keeps this until you pass --off. Repeating the comm
 until an instance registers again. This needs the grant services:NAME:register.`;
 
 const UPGRADE = "this server cannot require or retire services. Upgrade all members to Quorate 0.10 first";
-const STILL_USABLE = "it has a usable instance. Stop its instances first, or remove one by adding its ID";
+const HAS_INSTANCE = "it still has an instance. Stop its instances first, or remove one by adding its ID";
 
 interface RequireFlags {
   readonly min?: string;
@@ -60,7 +60,7 @@ async function stopRequiring({ cluster, print, hintAtNamespaces }: Run, name: st
   if (!wasRequired) hintAtNamespaces();
 }
 
-/** Retires a service. If it has a usable instance, or the server is too old, only its expired instances are removed. */
+/** Retires a service. If it still has an instance, or the server is too old, only its expired instances are removed. */
 export async function retire(run: Run, name: string): Promise<void> {
   const { cluster, print } = run;
   const shownName = lineOf(name);
@@ -72,7 +72,7 @@ export async function retire(run: Run, name: string): Promise<void> {
     const isTooOld = isUnknownPath(error);
     if (!isTooOld && isReason(error, "nothingThere")) throw new NotFoundError(`no service ${shownName} is known`);
     if (!isTooOld && !isReason(error, "conflict")) throw error;
-    const refusal = `${shownName} is not retired, because ${isTooOld ? UPGRADE : STILL_USABLE}`;
+    const refusal = `${shownName} is not retired, because ${isTooOld ? UPGRADE : HAS_INSTANCE}`;
     if (!hasExpired) throw new CommandError(refusal);
     await removeExpired(run, name, undefined);
     return printError(refusal);

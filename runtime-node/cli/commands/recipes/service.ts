@@ -124,8 +124,8 @@ This needs the grant services:NAME:register, but not the secret of the instance.
 To take a running instance out of traffic, use "quorate service maintenance".
 
 Without an ID, the service is retired: it is not reported as down, even if it is required or callers ask for it, until an instance registers
-again. Its expired instances are removed, so callers that have kept using them stop. A service with a usable instance is not retired, and only
-loses its expired ones.
+again. Its expired instances are removed, so callers that have kept using them stop. A service is not retired while it has an instance that is
+not draining. It then only loses its expired ones.
 
 --expired removes the expired instances of every service that has no registered one, except those that are down or have lost one within five
 minutes. It retires none. It names the services that you may not change, and then exits with 1.`;

@@ -14,7 +14,7 @@ import { empty } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { recordKey } from "../../jobs/expiry-records.ts";
 import { askPeers, findServiceProblems } from "../../jobs/service-problems.ts";
-import { hasUsableInstance, instancesUnder } from "../../jobs/service-scans.ts";
+import { countInstances, instancesUnder } from "../../jobs/service-scans.ts";
 import {
   RETIREMENTS,
   RETIREMENTS_MAX,
@@ -62,15 +62,16 @@ const stopRequiring = operation("DELETE", "/v1/required-services/{name}", () => 
 const retire = operation("PUT", "/v1/retired-services/{name}", () => ({
   group: GROUPS.services,
   summary: "Retires a service: it is not down, whoever asks for it, until an instance registers again.",
-  description: `This forgets its expired instances. A requirement stays, and applies again when the retirement ends. Returns 409 if it has a usable instance, and 404 if the store knows neither an instance nor a caller of it. The last ${RETIREMENTS_MAX} retirements are kept.`,
+  description: `This forgets its expired instances. A requirement stays, and applies again when the retirement ends. Returns 409 if it has an instance that is not draining, and 404 if the store knows neither an instance nor a caller of it. The last ${RETIREMENTS_MAX} retirements are kept.`,
   params: serviceParams,
   replies: { 204: { description: "The service is retired." } },
   handle: async (call) => {
     const { services, params } = call;
     const segment = await checkGrant(call, params.name);
     const quoted = JSON.stringify(params.name);
-    if (await hasUsableInstance(services, segment, () => false))
-      throw errConflict(`the service ${quoted} has a usable instance. To retire it, stop or remove its instances first`);
+    // A critical instance counts too: it may be a failed release, whose outage must stay visible.
+    const staying = await countInstances(services, segment, ({ status }) => status !== "draining", 1);
+    if (staying > 0) throw errConflict(`the service ${quoted} still has an instance. To retire it, stop or remove its instances first`);
     if (!(await isKnown(services, segment))) throw errNoSuch(`no service ${quoted} is known`);
     const room = await makeRoomFor(services, segment);
     await write(call, [putOp(retirementKey(segment), EMPTY), ...room]);
