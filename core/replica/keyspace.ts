@@ -149,6 +149,7 @@ export class Keyspace extends ForwardingCluster implements Member {
       monotonicMs: () => host.clock.monotonicMs(),
       compact: (revision) => this.#compactForSpace(revision),
     });
+    store.clusterQuotaBytes = () => this.quota.quotaBytes;
     store.onCommit((record) => {
       const { puts, deletes } = record;
       stats.puts += puts;

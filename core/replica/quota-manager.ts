@@ -81,7 +81,7 @@ export class QuotaManager {
   }
 
   /** The quota that limits the whole store. */
-  get #quotaBytes(): number {
+  get quotaBytes(): number {
     const { store, room } = this.#options;
     const configured = this.#configuredQuotaBytes();
     return store.quotaBytes < configured && room.othersMayHaveRoom ? configured : store.quotaBytes;
@@ -96,7 +96,7 @@ export class QuotaManager {
   admit(command: CommandBody, bytes: number): readonly Alarm[] {
     const { store, room, isLeading } = this.#options;
     const lacksDisk = room.majorityLacksDisk;
-    const isFarBelowQuota = store.sizeBytes() + bytes <= this.#quotaBytes * HISTORY_QUOTA_PART;
+    const isFarBelowQuota = store.sizeBytes() + bytes <= this.quotaBytes * HISTORY_QUOTA_PART;
     if (isFarBelowQuota && !lacksDisk && !this.#isAlarmed()) return NONE;
 
     if (beginsRequestRecord(command)) {
@@ -142,7 +142,7 @@ export class QuotaManager {
    */
   #mayOtherDiskBeFull(): boolean {
     const { store, alarms } = this.#options;
-    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= this.#quotaBytes * DISARM_QUOTA_PART;
+    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= this.quotaBytes * DISARM_QUOTA_PART;
   }
 
   /** Records a proposed alarm change. */
@@ -162,7 +162,7 @@ export class QuotaManager {
     if (now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     if (!isLeading()) this.#enforceFollowerQuota();
-    else if (store.alarms().length > 0) this.#freeSpace(this.#quotaBytes * (1 - DISARM_QUOTA_PART), { partly: true });
+    else if (store.alarms().length > 0) this.#freeSpace(this.quotaBytes * (1 - DISARM_QUOTA_PART), { partly: true });
     this.#disarmAlarm();
     if (isLeading()) this.#options.alarms.disarmRemoved(this.#options.isRemoved);
   }
@@ -174,7 +174,7 @@ export class QuotaManager {
   #enforceFollowerQuota(): void {
     const { store, alarms, hasReplayed, isLearner } = this.#options;
     const wasOver = this.#isOver;
-    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > Math.min(this.#configuredQuotaBytes(), this.#quotaBytes);
+    this.#isOver = hasReplayed() && !isLearner() && store.sizeInUseBytes() > Math.min(this.#configuredQuotaBytes(), this.quotaBytes);
     if (!this.#isOver || !wasOver || store.alarms().some(({ alarm }) => alarm === "nospace")) return;
     if (!this.#freeSpace(0, { partly: true })) alarms.raiseNoSpace("the space quota of this member is exceeded");
   }
@@ -182,7 +182,7 @@ export class QuotaManager {
   #disarmAlarm(): void {
     const { store, alarms, room, monotonicMs, hasReplayed } = this.#options;
     if (!hasReplayed()) return; // an alarm from before the start would look like a new one
-    const hasSpace = !room.majorityLacksDisk && store.sizeInUseBytes() <= this.#quotaBytes * DISARM_QUOTA_PART;
+    const hasSpace = !room.majorityLacksDisk && store.sizeInUseBytes() <= this.quotaBytes * DISARM_QUOTA_PART;
     alarms.disarmNoSpace(monotonicMs(), hasSpace);
   }
 
@@ -205,7 +205,7 @@ export class QuotaManager {
     const { store } = this.#options;
     if (lacksDisk) return bytes <= SPACE_FREEING_BYTES_MAX;
     this.#freeSpace(bytes, { partly: true });
-    return store.sizeInUseBytes() + bytes <= this.#quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
+    return store.sizeInUseBytes() + bytes <= this.quotaBytes * (1 + SPACE_FREEING_QUOTA_PART);
   }
 
   /**
@@ -217,16 +217,16 @@ export class QuotaManager {
     const { store } = this.#options;
     this.#pendingCompactions = this.#pendingCompactions.filter(({ revision }) => revision > store.compactedRevision);
     const size = this.#pendingCompactions.reduce((remaining, ahead) => remaining - ahead.bytes, store.sizeInUseBytes() + bytes);
-    if (size <= this.#quotaBytes * HISTORY_QUOTA_PART) return this.#isFreed(bytes);
-    const freed = partly || size > this.#quotaBytes || size >= this.#rescanAtBytes ? this.#deleteHistory(size, partly) : 0;
-    return size - freed <= this.#quotaBytes && this.#isFreed(bytes);
+    if (size <= this.quotaBytes * HISTORY_QUOTA_PART) return this.#isFreed(bytes);
+    const freed = partly || size > this.quotaBytes || size >= this.#rescanAtBytes ? this.#deleteHistory(size, partly) : 0;
+    return size - freed <= this.quotaBytes && this.#isFreed(bytes);
   }
 
   /** Deletes the oldest history, and keeps as much as possible. @returns the number of bytes freed */
   #deleteHistory(size: number, partly: boolean): number {
     const { store, autoCompaction, monotonicMs, compact } = this.#options;
     const { revision, compactedRevision } = store;
-    const quotaBytes = this.#quotaBytes;
+    const quotaBytes = this.quotaBytes;
     const part = {
       after: this.#pendingCompactions.at(-1)?.revision ?? compactedRevision,
       upTo: autoCompaction.compactableRevision(monotonicMs(), revision),
@@ -253,7 +253,7 @@ export class QuotaManager {
   /** Whether compacted data leaves enough space, after freeing some if necessary. It cannot be freed while a snapshot is being read. */
   #isFreed(bytes: number): boolean {
     const { store } = this.#options;
-    const limit = this.#quotaBytes * (1 + UNFREED_QUOTA_PART);
+    const limit = this.quotaBytes * (1 + UNFREED_QUOTA_PART);
     while (store.sizeBytes() + bytes > limit && !store.compactStep(COMPACTION_SLICE));
     return store.sizeBytes() + bytes <= limit;
   }

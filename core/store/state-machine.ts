@@ -76,6 +76,8 @@ const runDirectly = (work: () => void): void => work();
 export class StateMachine extends StoreReader {
   /** See `StateMachineOptions.quotaBytes`. */
   quotaBytes: number;
+  /** See `StoreView.clusterQuotaBytes`. The keyspace replaces it, because only that knows the other members. */
+  clusterQuotaBytes = (): number => this.quotaBytes;
   readonly #namespaces: Namespaces<StateMachine>;
   /** Author of the command being applied; empty if it has none. */
   #author = EMPTY;

@@ -118,6 +118,8 @@ export interface StoreView {
   sizeInUseBytes(): number;
   /** The limit for `sizeInUseBytes` on this member. */
   readonly quotaBytes?: number;
+  /** The limit that applies to writes. It is higher than `quotaBytes` while only a minority with this member is short of memory. */
+  readonly clusterQuotaBytes?: () => number;
   /** The part of that size that the current keys of a range take. It checks no permission. */
   estimateSize(range: KeyRange): SizeEstimate;
   /** What a compaction of a part of the history would free. */

@@ -46,6 +46,8 @@ interface LabOptions {
   readonly electionTicks?: number | undefined;
   /** The store of `keyspace`, `keys`, `leases`, `revision` and `compact`. Default: the default store. */
   readonly namespace?: string | undefined;
+  /** Whether the members tell each other of their shortages. Otherwise each one takes its own for that of the cluster. */
+  readonly reportsShortages?: boolean | undefined;
 }
 
 export class LabCluster {
@@ -71,9 +73,12 @@ export class LabCluster {
   readonly #leasesMax: number | undefined;
   readonly #electionTicks: number | undefined;
   readonly #namespace: string | undefined;
+  readonly #reportsShortages: boolean;
   #closed = false;
 
-  private constructor(time: VirtualTime, seed: number, { quotaBytes = 2 ** 30, leasesMax, electionTicks, namespace }: LabOptions) {
+  private constructor(time: VirtualTime, seed: number, options: LabOptions) {
+    const { quotaBytes = 2 ** 30, leasesMax, electionTicks, namespace, reportsShortages = false } = options;
+    this.#reportsShortages = reportsShortages;
     this.#electionTicks = electionTicks;
     this.#leasesMax = leasesMax;
     this.#namespace = namespace;
@@ -119,6 +124,7 @@ export class LabCluster {
     });
     const replica = new Replica({
       consensus,
+      ...(this.#reportsShortages && { peers: consensus }),
       clock: { wallMs: () => STARTED_AT + this.#time.now, monotonicMs: () => this.#time.now },
       randomBytes: (count) => randomBytes(this.#prng, count),
       pause: () => Promise.resolve(),

@@ -29,6 +29,8 @@ export interface V1ClusterOptions extends DeploymentOptions {
   readonly isOpen?: boolean;
   /** The lease limit of the cluster. */
   readonly leasesMax?: number;
+  /** Whether the members tell each other of their shortages. */
+  readonly reportsShortages?: boolean;
 }
 
 export class V1Cluster implements AsyncDisposable {
@@ -84,7 +86,8 @@ export class V1Cluster implements AsyncDisposable {
   static async run<T>(work: (cluster: V1Cluster) => Promise<T>, given: V1ClusterOptions | number = {}): Promise<T> {
     const options = { isOpen: false, rules: LATEST_STATE_VERSION, ...(typeof given === "number" ? { rules: given } : given) };
     const time = new VirtualTime();
-    const lab = await LabCluster.start(time, 1, { namespace: options.isOpen ? undefined : NAMESPACE, leasesMax: options.leasesMax });
+    const { leasesMax, reportsShortages } = options;
+    const lab = await LabCluster.start(time, 1, { namespace: options.isOpen ? undefined : NAMESPACE, leasesMax, reportsShortages });
     await using cluster = new V1Cluster(time, lab, options);
     await time.run(
       lab

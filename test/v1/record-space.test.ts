@@ -1,12 +1,14 @@
 /** The size of the records of idempotency keys, and their share of the quota. */
 import { expect, test } from "vitest";
 import { AuthorisedMember } from "../../core/api/auth/authorised-member.ts";
-import { recordBytes } from "../../core/api/v1/idempotency/record-space.ts";
+import { judgeRecords, recordBytes } from "../../core/api/v1/idempotency/record-space.ts";
 import { DEDUP_PREFIX } from "../../core/recipes/dedup.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
 import type { SeenFacts } from "../../core/replica/member-facts.ts";
+import type { Member } from "../../core/replica/member.ts";
 import type { KeyValue } from "../../core/store/command.ts";
 import { versionBytes } from "../../core/store/mvcc/version.ts";
+import { StateMachine } from "../../core/store/state-machine.ts";
 import { signIn } from "../helpers/deployment.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
@@ -34,9 +36,13 @@ async function report(cluster: V1Cluster, facts: SeenFacts | undefined): Promise
   await add(cluster, `at ${cluster.time.now}`);
 }
 
+function setQuota({ store }: Member, bytes: number): void {
+  Object.assign(store, { quotaBytes: bytes, clusterQuotaBytes: () => bytes });
+}
+
 /** Sends new keys until one is refused. */
 async function fillShare(cluster: V1Cluster): Promise<Response> {
-  for (const { store } of cluster.members) Object.assign(store, { quotaBytes: QUOTA_BYTES });
+  for (const member of cluster.members) setQuota(member, QUOTA_BYTES);
   for (let n = 0; ; n++) {
     const reply = await add(cluster, `filler ${n}`);
     if (!reply.ok) return reply;
@@ -117,7 +123,7 @@ test("beyond the share, a repeat is recognised by a member that lags, and in a f
     const put = (key: string, member: number) => cluster.request("POST", "/v1/queues/q", "job", { "idempotency-key": key })(member);
     await fillShare(cluster);
     await cluster.lag(2);
-    Object.assign(cluster.members[0]!.store, { quotaBytes: 10 * QUOTA_BYTES });
+    setQuota(cluster.members[0]!, 10 * QUOTA_BYTES);
     const first = await (await put("a", 0)).json();
     expect(await (await put("a", 2)).json()).toEqual(first);
     await cluster.whileFull(async () => {
@@ -125,14 +131,34 @@ test("beyond the share, a repeat is recognised by a member that lags, and in a f
     });
   }));
 
+test("a follower that is short of memory neither refuses new keys nor reports a full store", () =>
+  V1Cluster.run(
+    async (cluster) => {
+      for (let n = 0; n < 100; n++) await add(cluster, `key ${n}`);
+      await cluster.sync();
+      const { store } = cluster.members[1]!;
+      Object.assign(store, { quotaBytes: Math.floor(1.1 * store.sizeInUseBytes()) }); // as the memory guard does
+      expect(recordBytes(store)).toBeGreaterThan(store.quotaBytes! / 2);
+
+      expect((await cluster.request("POST", "/v1/queues/q", "job", { "idempotency-key": "new" })(1)).status).toBe(201);
+      const incident = await cluster.request("GET", "/v1/incident", undefined, signIn("root"))(1);
+      expect(incident.status).toBe(200);
+      expect(await incident.json()).not.toHaveProperty("space");
+    },
+    { reportsShortages: true },
+  ));
+
+test("an empty store has no shortage of records if memory pressure has lowered its quota to nothing", () => {
+  expect(judgeRecords(new StateMachine({ quotaBytes: 0 }))).toBe("ok");
+});
+
 test("a consumer that keeps returning a message does not fill the store with the records of its receipts", () =>
   V1Cluster.run(
     async (cluster) => {
-      const { store } = cluster.members[0]!;
       const queue = cluster.client().queue("q");
       await queue.configure({ maxDeliveries: 1_000 });
       await queue.put("job");
-      Object.assign(store, { quotaBytes: QUOTA_BYTES });
+      setQuota(cluster.members[0]!, QUOTA_BYTES);
       for (let n = 0; n < 150; n++) await (await queue.take())[0]!.nack({ delay: 0 });
       expect(bytesOf(recordsIn(cluster)) / QUOTA_BYTES).toBeCloseTo(0.5, 1);
     },

@@ -46,7 +46,8 @@ const NAMESPACES_MAX = 5;
 /** A measurement is reused for this long, unless the size or the number of keys changes by this fraction. */
 const REUSE = { ms: 30_000, changedPart: 0.01 };
 
-const usedPart = (store: StoreView): number => store.sizeInUseBytes() / (store.quotaBytes ?? Infinity);
+const quotaOf = (store: StoreView): number => store.clusterQuotaBytes?.() ?? Infinity;
+const usedPart = (store: StoreView): number => store.sizeInUseBytes() / quotaOf(store);
 const needsReport = (store: StoreView): boolean => usedPart(store) > USED_MAX || judgeRecords(store) !== "ok";
 
 /** Reports the store of the request. Administrators of the default store also learn of other namespaces. */
@@ -112,7 +113,7 @@ async function describe(services: V1Services, { name, store }: NamedStore, isRea
   const list = command('get "" --prefix --keys-only --limit 100');
   const rest = { what: "other keys", bytes: usedBytes - totalOf(named), advice: `List them: ${list}.` };
   const parts = [...named, rest].filter(({ bytes }) => bytes >= usedBytes * NAMED_PART).toSorted((a, b) => b.bytes - a.bytes);
-  return { ...judge(store), usedBytes, quotaBytes: store.quotaBytes!, parts };
+  return { ...judge(store), usedBytes, quotaBytes: quotaOf(store), parts };
 }
 
 function judge(store: StoreView): Pick<Space, "state" | "summary"> {

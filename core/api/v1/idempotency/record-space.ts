@@ -41,15 +41,15 @@ export function recordBytes(store: StoreView): number {
 }
 
 /** The limit for `recordBytes`. */
-export function recordBytesMax({ quotaBytes = Infinity }: StoreView): number {
-  return Math.floor(quotaBytes * RECORDS_QUOTA_PART);
+export function recordBytesMax(store: StoreView): number {
+  return Math.floor((store.clusterQuotaBytes?.() ?? Infinity) * RECORDS_QUOTA_PART);
 }
 
 /** Compares the records of a store with their limit. Reads nothing while the whole store is smaller than the size that warns. */
 export function judgeRecords(store: StoreView): "ok" | "near" | "full" {
   const max = recordBytesMax(store);
   const warnsAt = max * RECORDS_WARNING_PART;
-  if (store.sizeInUseBytes() < warnsAt) return "ok";
+  if (store.sizeInUseBytes() <= warnsAt) return "ok";
   const bytes = recordBytes(store);
   if (bytes >= max) return "full";
   return bytes >= warnsAt ? "near" : "ok";
