@@ -48,8 +48,20 @@ function pageAt(url: string): Promise<string | undefined> {
   );
 }
 
+const readPages = (): Promise<(string | undefined)[]> => Promise.all(targets.map(pageAt));
+
+/** The index of the last applied entry of each member that answers. */
+async function appliedIndexes(): Promise<number[]> {
+  const pages = (await readPages()).filter((page) => page !== undefined);
+  return pages.map((page) => Number(/^etcd_server_proposals_applied_total (\S+)$/m.exec(page)?.[1]));
+}
+
+/** A write is acknowledged before all members have applied it. Their earlier state must not stand for minutes. */
 async function scrape(seconds = STEP_SECONDS): Promise<void> {
-  periods.push({ pages: await Promise.all(targets.map(pageAt)), readAt: Date.now(), seconds });
+  const newest = Math.max(...(await appliedIndexes()));
+  const isAppliedByAll = async (): Promise<boolean> => (await appliedIndexes()).every((index) => index >= newest);
+  await untilTrue(isAppliedByAll, { what: () => `all members have applied entry ${newest}` });
+  periods.push({ pages: await readPages(), readAt: Date.now(), seconds });
 }
 
 function untilAllReport(members: readonly ClusterMember[], what: string, holds: (page: string) => boolean): Promise<void> {
@@ -69,6 +81,8 @@ async function untilHealthy(): Promise<void> {
       page.includes("\netcd_server_has_leader 1") &&
       !/^(quorate_raft_amnesiac|etcd_server_is_learner) 1/m.test(page),
   );
+  // A new or restored cluster makes its first backup after it has elected a leader.
+  await untilAllReport(cluster.members, "a backup has succeeded", (page) => /^quorate_backup_last_success\S+ [1-9]/m.test(page));
 }
 
 /** @param meanwhile what the operator does while the member is stopped */
@@ -221,7 +235,6 @@ describe.skipIf(!hasPromtool || !hasRelease(NEWEST_RELEASE))(`under the shipped 
     shop = await App.create(site, "shop");
     orders = await Route.deploy(shop, "orders");
     orders.startGateway(await orders.issueGatewayToken("create"));
-    await untilAllReport(cluster.members, "a backup has succeeded", (page) => /^quorate_backup_last_success\S+ [1-9]/m.test(page));
   });
   afterAll(async () => {
     programs.abort();
@@ -235,7 +248,8 @@ describe.skipIf(!hasPromtool || !hasRelease(NEWEST_RELEASE))(`under the shipped 
     await PROCEDURES[name]!();
     await untilHealthy();
     await scrape(AFTERWARDS_SECONDS);
-    expect(ofCluster(await alertsDuring(periods))).toEqual([]);
+    const alerts = ofCluster(await alertsDuring(periods));
+    expect(alerts, JSON.stringify(alerts)).toEqual([]);
   });
 
   test("a lost member raises one alert with its name, which lasts while the others are lost too", async () => {
