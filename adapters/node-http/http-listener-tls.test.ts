@@ -51,7 +51,8 @@ test.each(["", UNUSUAL])("a client that half-closes the connection after a reque
 
 test("a burst of ClientHellos is spread over iterations", async () => {
   const count = 3 * WORK_CLASSES.connection.tasksMax;
-  await fixture.startTls({ connectionsMax: count });
+  // On a busy machine, so many handshakes can exceed the default time limit, and are then closed without an answer.
+  await fixture.startTls({ connectionsMax: count, times: { handshake: 600_000 } });
   const hello = await new Promise<Buffer>((resolve) => connectTls({ socket: new Duplex({ read: () => {}, write: resolve }) }));
   const burst = Array.from({ length: count }, open);
   await expect.poll(() => fixture.listener.acceptor.connections()).toBe(count);
