@@ -15,6 +15,7 @@ import { errNoLeader, errTimeout } from "../../core/errors.ts";
 import { Xoshiro128 } from "../../core/raft/prng.ts";
 import type { Store, WatchBatch, WatchRequest } from "../../core/recipes/client-port.ts";
 import { readOf } from "../../core/recipes/requests.ts";
+import { isTransient } from "../../core/recipes/retry.ts";
 import type { Member } from "../../core/replica/member.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
 import { Replica } from "../../core/replica/replica.ts";
@@ -327,7 +328,7 @@ export class LabCluster {
     };
   }
 
-  /** Watches through a random member, and continues on another one if that member dies. */
+  /** Watches through a random member. Like the real client, it continues on another one if that member dies or is unavailable. */
   async *#watch(request: WatchRequest): AsyncGenerator<WatchBatch, void, void> {
     let { startRevision } = request;
     while (!(request.signal?.aborted ?? false) && !this.#closed) {
@@ -345,6 +346,10 @@ export class LabCluster {
           startRevision = step.value.revision + 1;
           yield step.value;
         }
+      } catch (error) {
+        // A member that lags asks the leader whether the revision exists, and there may be no leader.
+        if (!isTransient(error)) throw error;
+        await this.#time.sleep(TICK_MS);
       } finally {
         void batches.return?.();
       }
