@@ -10,23 +10,26 @@ const run = async (script: string, ...args: readonly string[]): Promise<string> 
   return (await promisify(execFile)(process.execPath, flags)).stdout.trim();
 };
 
-/** Creates objects that survive a few collections, and prints the size of the young generation in MiB. */
+/**
+ * Creates objects that survive a few collections, and prints the capacity of one semi-space in MiB. `space_size` would vary from run to run
+ * on Node 26, which counts only the pages in use. That version also grows more slowly, and needs about half of the rounds to pass the limit.
+ */
 const GROW = `
 import { getHeapSpaceStatistics } from "node:v8";
 const { limitYoungGeneration } = await import(process.argv[1]);
 if (process.argv[2] !== "free") limitYoungGeneration();
-const size = () => getHeapSpaceStatistics().find((space) => space.space_name === "new_space").space_size / 2 ** 20;
 const kept = [];
-for (let round = 0; round < 150; round++) {
+for (let round = 0; round < 300; round++) {
   for (let n = 0; n < 1000; n++) kept[(round * 1000 + n) % 20_000] = Array.from({ length: 20 }, () => ({ n }));
   await new Promise((resolve) => setTimeout(resolve, 10));
 }
-console.log(size());
+const young = getHeapSpaceStatistics().find((space) => space.space_name === "new_space");
+console.log(Math.round((young.space_used_size + young.space_available_size) / 2 ** 20));
 `;
 
 test("the young generation grows under load, but not to its maximum", async () => {
   const [limited, free] = (await Promise.all(["limited", "free"].map((how) => run(GROW, how)))).map(Number);
-  expect(limited).toBeGreaterThanOrEqual(16);
+  expect(limited).toBeGreaterThanOrEqual(8);
   expect(limited).toBeLessThan(free!);
 });
 
