@@ -70,7 +70,7 @@ import { Topic } from "./queues/topic.ts";
 import { type Data, dataOf } from "./keys/txn.ts";
 import { type Codec, type StandardSchema, json, text } from "./keys/values.ts";
 import { parseDurationOption, warnIgnored } from "./warnings.ts";
-import { warnUnknown } from "../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 import { CallOrder } from "./operations/call-order.ts";
 
 /** The default of tasks and elections, whose callers decode the values themselves. */
@@ -97,7 +97,7 @@ export function scheduleOf({ every, body = "", catchUp = "one", ...rest }: Sched
 export class FullClient extends Client {
   /** Opens a session: a lease that the client keeps alive. Locks and keys can share it. */
   session(options?: SessionOptions): Promise<Session> {
-    warnUnknown(this.host, "session", options, ["ttl", "id", "signal"]);
+    refuseUnknown("session", options, ["ttl", "id", "signal"]);
     return Session.open(this, options);
   }
 

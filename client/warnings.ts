@@ -1,7 +1,7 @@
 /** Reports likely mistakes in the log. */
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { type DurationField, unitWarning } from "../core/recipes/unit-warning.ts";
-import { warnUnknown } from "../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 import { log } from "./log.ts";
 
 /** Shared by all clients, because edge functions create one for each request. */
@@ -14,9 +14,9 @@ export function warnOnce(warning: string | undefined, field: string | undefined 
   log("warn", `${warning}`);
 }
 
-/** `warnUnknown` for a call that takes its options apart. @param ignored what is left without the known ones */
+/** `refuseUnknown` for a call that takes its options apart. @param ignored what is left without the known ones */
 export function warnIgnored(call: string, ignored: object): void {
-  warnUnknown({ warn: warnOnce }, call, ignored, []);
+  refuseUnknown(call, ignored, []);
 }
 
 /** Like `milliseconds`, for an option that the user has written. Warns if it was probably meant as seconds. */

@@ -15,7 +15,7 @@ import {
 import { withPublicationLimit } from "../../core/recipes/config/limits.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
@@ -32,8 +32,8 @@ export async function publishConfig(
   given: readonly ConfigChange[],
   options: PublishOptions = {},
 ): Promise<AsOf> {
-  warnUnknown(context.host, "publishConfig", options, ["signal", "idempotencyKey", "check"]);
-  for (const change of given) warnUnknown(context.host, "a change of publishConfig", change, ["key", "value", "ifRevision"]);
+  refuseUnknown("publishConfig", options, ["signal", "idempotencyKey", "check"]);
+  for (const change of given) refuseUnknown("a change of publishConfig", change, ["key", "value", "ifRevision"]);
   const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
   return runOperation("publishConfig", local.publishConfig, [context, namespace, changes, options], async (store) => {
     const { check, signal } = options;
@@ -76,7 +76,7 @@ export function rollBackConfig(
   to: number,
   options: RollBackOptions = {},
 ): Promise<{ revision: number; changed: readonly string[] }> {
-  warnUnknown(context.host, "rollBackConfig", options, ["signal", "idempotencyKey", "check", "ifRevisions"]);
+  refuseUnknown("rollBackConfig", options, ["signal", "idempotencyKey", "check", "ifRevisions"]);
   return runOperation("rollBackConfig", local.rollBackConfig, [context, namespace, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
@@ -103,7 +103,7 @@ export async function acknowledgeConfig(
   revision: number,
   options: CallOptions & { ttl?: Duration | undefined } = {},
 ): Promise<void> {
-  warnUnknown(context.host, "acknowledgeConfig", options, ["signal", "ttl"]);
+  refuseUnknown("acknowledgeConfig", options, ["signal", "ttl"]);
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
   return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, alwaysRetried(context.host)), options.signal),

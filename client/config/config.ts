@@ -16,7 +16,7 @@ import type { Duration } from "../../core/recipes/durations.ts";
 import { acknowledgeConfig, publishConfig, rollBackConfig } from "./config-operations.ts";
 import { isPromiseLike } from "../../core/recipes/callbacks.ts";
 import { describeConfigKey } from "../../core/recipes/config/values.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { type Decoded, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 import { log } from "../log.ts";
@@ -97,7 +97,7 @@ export class Config<T, In = T> {
   /** @internal */
   constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions, validate: ValidateChanges);
   constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions = {}, validate?: ValidateChanges) {
-    warnUnknown(context.host, "config", options, ["check"]);
+    refuseUnknown("config", options, ["check"]);
     this.#context = context;
     this.#namespace = namespace;
     this.#codec = codec;
@@ -128,7 +128,7 @@ export class Config<T, In = T> {
     const wanted: PendingChange<In>[] = [];
     let isBuilt = false;
     const add = (change: PendingChange<In>, only: ChangeOptions | undefined): void => {
-      warnUnknown(this.#context.host, "a change of config.transact", only, ["ifRevision"]);
+      refuseUnknown("a change of config.transact", only, ["ifRevision"]);
       if (!isBuilt) wanted.push({ ...change, ifRevision: only?.ifRevision });
       else log("warn", `${describeConfigKey(this.#namespace, change.key)} is not changed: the function of transact had already returned`);
     };
@@ -203,7 +203,7 @@ export class Config<T, In = T> {
   }
 
   async #publish(call: string, wanted: readonly PendingChange<In>[], options: ConfigPublishOptions): Promise<number> {
-    warnUnknown(this.#context.host, call, options, ["signal", "idempotencyKey"]);
+    refuseUnknown(call, options, ["signal", "idempotencyKey"]);
     const { signal, idempotencyKey } = options;
     // Encoding starts at once, because the caller may modify a value while this write waits for earlier ones.
     const encoding = Promise.all(wanted.map((change) => this.#encode(change)));

@@ -11,7 +11,7 @@ import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { putOnce } from "../operations/put-once.ts";
 import { retriedIfRecognized } from "../wire/request-id.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**
  * Adds to a counter and returns the total. After an error with an unknown outcome, calling it again can add twice, unless both calls have
@@ -19,7 +19,7 @@ import { warnUnknown } from "../../core/recipes/unknown-options.ts";
  * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `contended`, `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
-  warnUnknown(context.host, "counter.add", options, ["min", "max", "shards", "idempotencyKey", "signal"]);
+  refuseUnknown("counter.add", options, ["min", "max", "shards", "idempotencyKey", "signal"]);
   return runOperation("addToCounter", local.addToCounter, [context, name, n, options], async (store) => {
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
@@ -56,7 +56,7 @@ export interface Block {
  * @throws QuorateError as `addToCounter` does
  */
 export async function reserve(context: RecipeContext, name: string, count: number, options: AddOptions = {}): Promise<Block> {
-  warnUnknown(context.host, "reserve", options, ["min", "max", "idempotencyKey", "signal"]);
+  refuseUnknown("reserve", options, ["min", "max", "idempotencyKey", "signal"]);
   const { min, max, idempotencyKey, signal } = options;
   const { value } = await addToCounter(context, name, BigInt(checkCount(count, "count")), { min, max, idempotencyKey, signal });
   return withJson({ first: value - BigInt(count) + 1n, last: value });
@@ -76,7 +76,7 @@ export class Sequence {
 
   /** Creates a sequence. `block` is how many numbers it reserves with each request, 100 by default. */
   constructor(context: RecipeContext, name: string, options: { readonly block?: number } = {}) {
-    warnUnknown(context.host, "sequence", options, ["block"]);
+    refuseUnknown("sequence", options, ["block"]);
     const { block = 100 } = options;
     this.#context = context;
     this.#name = name;

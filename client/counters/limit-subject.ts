@@ -8,13 +8,13 @@ import { sendDelete } from "../operations/deletion.ts";
 import { runOperation } from "../operations/operation.ts";
 import { sendRead } from "../wire/calls.ts";
 import { formatDuration } from "../warnings.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
-import { warnUnknownInRule } from "../../core/recipes/counters/limit.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
 
 /** Reads what is left of a subject's rate limit, without taking from it. @throws QuorateError `conflict` if there is no rule; `badField` */
 export function limitState(context: RecipeContext, name: string, subject: string, options: LimitStateOptions = {}): Promise<LimitState> {
-  warnUnknown(context.host, "limiter.state", options, ["rule", "signal", "serializable", "minRevision"]);
-  warnUnknownInRule(context, options.rule);
+  refuseUnknown("limiter.state", options, ["rule", "signal", "serializable", "minRevision"]);
+  refuseUnknownInRule(options.rule);
   return runOperation("limitState", local.limitState, [context, name, subject, options], (store) => {
     const rate = options.rule && rateOf(options.rule);
     const query = rate && { limit: rate.limit, per: formatDuration(rate.perMs, "per"), burst: rate.burst };
@@ -26,7 +26,7 @@ export function limitState(context: RecipeContext, name: string, subject: string
  * Makes the whole burst of a subject available again. A scoped token needs the verb `manage`.
  */
 export function resetSubject(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
-  warnUnknown(context.host, "limiter.reset", options, ["signal"]);
+  refuseUnknown("limiter.reset", options, ["signal"]);
   return runOperation("resetLimit", local.resetLimit, [context, name, subject, options], (store) =>
     sendDelete(context, store, subjectPath(name, subject), options),
   );

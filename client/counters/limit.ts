@@ -1,7 +1,7 @@
 /** Rate limits, decided with one request. See core/recipes/counters/limit.ts. */
 import { isQuorateError } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type TakeOptions, type Taken, checkCount, warnUnknownInRule } from "../../core/recipes/counters/limit.ts";
+import { type TakeOptions, type Taken, checkCount, refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { responseTimer } from "../../core/recipes/response-timer.ts";
@@ -12,7 +12,7 @@ import { runOperation } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { formatDuration, parseDurationOption } from "../warnings.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** `until` limits retries, so a call whose deadline has already passed still gets this long. */
 const LAST_ATTEMPT_MS = 1_000;
@@ -27,17 +27,8 @@ const LAST_ATTEMPT_MS = 1_000;
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
-  warnUnknown(context.host, "takeFromLimit", options, [
-    "n",
-    "reserve",
-    "rule",
-    "idempotencyKey",
-    "signal",
-    "until",
-    "shouldRetry",
-    "isPassing",
-  ]);
-  warnUnknownInRule(context, options.rule);
+  refuseUnknown("takeFromLimit", options, ["n", "reserve", "rule", "idempotencyKey", "signal", "until", "shouldRetry", "isPassing"]);
+  refuseUnknownInRule(options.rule);
   return runOperation("takeFromLimit", local.takeFromLimit, [context, name, subject, options], async (store) => {
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
     checkCount(n, "n");

@@ -3,14 +3,14 @@ import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
-import { checkCount, setLimit, warnUnknownInRule } from "../../core/recipes/counters/limit.ts";
+import { checkCount, setLimit, refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
 import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { SharedRequests } from "../operations/shared-requests.ts";
 import { deleteLimit } from "../operations/deletion.ts";
 import { takeFromLimit } from "./limit.ts";
 import { limitState, resetSubject } from "./limit-subject.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { CallOrder } from "../operations/call-order.ts";
 import { parseDurationOption } from "../warnings.ts";
 
@@ -111,7 +111,7 @@ export class Limiter {
    * @throws QuorateError `conflict` if there is no rule; `badField`
    */
   state(subject: string, options?: ReadOptions): Promise<LimitState> {
-    warnUnknown(this.#context.host, "limiter.state", options, ["signal", "serializable", "minRevision"]);
+    refuseUnknown("limiter.state", options, ["signal", "serializable", "minRevision"]);
     return limitState(this.#context, this.#name, subject, { ...options, rule: this.#rule });
   }
 
@@ -130,7 +130,7 @@ export class Limiter {
 
   /** Deletes the stored rule, and what all subjects have taken. */
   async delete(options?: CallOptions): Promise<void> {
-    warnUnknown(this.#context.host, "limiter.delete", options, ["signal"]);
+    refuseUnknown("limiter.delete", options, ["signal"]);
     const blocks = [...this.#blocks];
     await this.#order.run(() => deleteLimit(this.#context, this.#name, options), { signal: options?.signal });
     for (const [subject, block] of blocks) this.#discard(subject, block);
@@ -200,13 +200,13 @@ export class Limiter {
 function warnUnused(context: RecipeContext, options: LimiterOptions): void {
   const { host } = context;
   const { limit, per, burst, reserve, onError = "deny" } = options;
-  warnUnknown(host, "limiter", options, ["limit", "per", "burst", "reserve", "for", "onError", "timeout", "patience"]);
+  refuseUnknown("limiter", options, ["limit", "per", "burst", "reserve", "for", "onError", "timeout", "patience"]);
   // Half a rule is not merged with the stored one, because overriding that needs a verb that the program may lack.
   if (limit === undefined || per === undefined) {
-    warnUnknown(host, 'a limiter without both "limit" and "per" uses the stored rule, and', { limit, per, burst }, []);
+    refuseUnknown('a limiter without both "limit" and "per" uses the stored rule, and', { limit, per, burst }, []);
   }
-  if (reserve === undefined) warnUnknown(host, 'a limiter without "reserve"', { for: options.for }, []);
-  if (typeof onError === "object") warnUnknownInRule(context, onError.local);
+  if (reserve === undefined) refuseUnknown('a limiter without "reserve"', { for: options.for }, []);
+  if (typeof onError === "object") refuseUnknownInRule(onError.local);
   else if (!["allow", "deny"].includes(onError)) {
     // It is refused only when it is needed, because the limiter works until then.
     host.warn?.(`a limiter will throw while the store is unavailable: ${BAD_FALLBACK}`, "limiter onError");

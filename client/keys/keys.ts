@@ -20,7 +20,7 @@ import { type Guard, type TypedKey, leaseIdOf, ttlSecondsOf } from "./txn.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "../wire/wire.ts";
 import { type Decoded, decodeValue, keySource, logBadValue, tryDecode, withValue } from "./decode.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** A key with its value. */
 export interface Entry<T> {
@@ -146,7 +146,7 @@ export class Keys<T, In = T> {
 
   /** Reads a key. @returns null if the key does not exist @throws QuorateError `badValue` if the value has another type */
   async get(key: string, options: GetOptions = {}): Promise<Entry<T> | null> {
-    warnUnknown(this.#context.host, "keys.get", options, READ_OPTIONS);
+    refuseUnknown("keys.get", options, READ_OPTIONS);
     const { atRevision = 0, ...more } = options;
     const [kv] = (await this.#context.store.range(readOf(this.#one(key), { revision: atRevision }), more)).kvs;
     return kv === undefined ? null : this.#entry(kv, await this.#value(kv));
@@ -154,7 +154,7 @@ export class Keys<T, In = T> {
 
   /** Writes a key. @returns the revision of the write @throws QuorateError `conflict` if `ifRevision` is not the current revision */
   async put(key: string, value: In, options: PutOptions = {}): Promise<number> {
-    warnUnknown(this.#context.host, "keys.put", options, [...WRITE_OPTIONS, "lease", "ttl"]);
+    refuseUnknown("keys.put", options, [...WRITE_OPTIONS, "lease", "ttl"]);
     return this.#putBytes(key, await this.#codec.encode(value), options);
   }
 
@@ -175,7 +175,7 @@ export class Keys<T, In = T> {
 
   /** Deletes a key. @returns whether it existed @throws QuorateError `conflict` if `ifRevision` is not the current revision */
   async delete(key: string, options: WriteOptions = {}): Promise<boolean> {
-    warnUnknown(this.#context.host, "keys.delete", options, WRITE_OPTIONS);
+    refuseUnknown("keys.delete", options, WRITE_OPTIONS);
     const { response } = await this.#write(key, deleteOp(this.#one(key)), options);
     return response?.op === "delete" && response.deleted > 0;
   }
@@ -193,7 +193,7 @@ export class Keys<T, In = T> {
     options: CallOptions & Pick<PutOptions, "ttl"> = {},
   ): Promise<number> {
     const { store, host } = this.#context;
-    warnUnknown<PutOptions>(host, "keys.update", options, ["ttl", "ack", "idempotencyKey", "signal"]);
+    refuseUnknown<PutOptions>("keys.update", options, ["ttl", "ack", "idempotencyKey", "signal"]);
     const codec = this.#codec;
     for (let conflicts = 1; ; conflicts++) {
       const startMs = host.monotonicMs();
@@ -238,7 +238,7 @@ export class Keys<T, In = T> {
 
   /** Counts the keys. */
   async count(options: GetOptions = {}): Promise<number> {
-    warnUnknown(this.#context.host, "keys.count", options, READ_OPTIONS);
+    refuseUnknown("keys.count", options, READ_OPTIONS);
     const { atRevision = 0, ...more } = options;
     return (await this.#context.store.range(readOf(keysUnder(this.#start), { revision: atRevision, countOnly: true }), more)).count;
   }
@@ -249,7 +249,7 @@ export class Keys<T, In = T> {
    * signal fires. A value of another type is logged and left out.
    */
   async *watch(options: WatchOptions = {}): AsyncGenerator<WatchStep<T>, void, void> {
-    warnUnknown(this.#context.host, "keys.watch", options, ["after", "signal", "onFollowing"]);
+    refuseUnknown("keys.watch", options, ["after", "signal", "onFollowing"]);
     for await (const step of this.watchDecoded(options)) {
       if (step.kind === "reset") {
         yield { ...step, entries: step.entries.flatMap(validEntry) };
@@ -285,7 +285,7 @@ export class Keys<T, In = T> {
   }
 
   async *#pages(given: ListOptions): AsyncGenerator<Listing<Decoded<T>>, void, void> {
-    warnUnknown(this.#context.host, "listing keys", given, [...READ_OPTIONS, "pageSize", "limit", "reverse"]);
+    refuseUnknown("listing keys", given, [...READ_OPTIONS, "pageSize", "limit", "reverse"]);
     const { pageSize = PAGE_SIZE, atRevision = 0, limit = Infinity, reverse, ...options } = given;
     if (!(limit >= 1) || limit % 1) throw errBadField("limit", `limit must be a whole number from 1; it is ${limit}`);
     const sortOrder = reverse ? "descend" : "none";

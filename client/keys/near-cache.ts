@@ -13,7 +13,7 @@ import { type Attempt, type StaleOptions, WatchSupervisor } from "../../core/rec
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
 import { type BadValue, type Decoded, logBadValue } from "./decode.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** The persisted state of a cache. Values are saved in decoded form. */
 export interface SavedCache {
@@ -67,7 +67,7 @@ export class NearCache<T> implements AsyncDisposable {
 
   /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
   constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
-    warnUnknown(host, "nearCache", options, ["storage", "name", "onChange", "onStale", "onError"]);
+    refuseUnknown("nearCache", options, ["storage", "name", "onChange", "onStale", "onError"]);
     this.#keys = keys;
     this.#host = host;
     this.#options = options;

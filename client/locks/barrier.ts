@@ -18,7 +18,7 @@ import { runOperation, operationStore, withWaitTimeout } from "../operations/ope
 import { callOf, pathWith } from "../wire/calls.ts";
 import { deadlineOf, poll, pollOnce } from "../operations/polls.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { warnUnusedByEntry } from "./entry-options.ts";
 import { timeoutAsWait } from "./timeout-as-wait.ts";
 
@@ -73,7 +73,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
  */
 export function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
   const limited = timeoutAsWait(options);
-  warnUnknown(context.host, "barrier.wait", limited, ["wait", "closed", "signal"]);
+  refuseUnknown("barrier.wait", limited, ["wait", "closed", "signal"]);
   return withWaitTimeout(context, limited, (given) => waitAt(context, name, given));
 }
 

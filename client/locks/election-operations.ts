@@ -7,7 +7,7 @@ import { type Candidature, Leadership } from "../../core/recipes/locks/election.
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
@@ -51,7 +51,7 @@ export function queueForElection(
   value: Bytes,
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
-  warnUnknown(context.host, "election.join", options, ["ttl", "id", "session", "wait", "signal"]);
+  refuseUnknown("election.join", options, ["ttl", "id", "session", "wait", "signal"]);
   return runOperation("queueForElection", local.queueForElection, [context, name, value, options], (store) =>
     acquireOrQueue(context, store, resourceOf(name, value), options),
   );
@@ -64,7 +64,7 @@ export function resumeCampaign(
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
-  warnUnknown(context.host, "election.resume", options, ["wait", "signal"]);
+  refuseUnknown("election.resume", options, ["wait", "signal"]);
   return runOperation("resumeCampaign", local.resumeCampaign, [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, resourceOf(name), lease, options),
   );

@@ -16,7 +16,7 @@ import { type CancellableRequest, cancellableRequest } from "../operations/cance
 import { mustLeave } from "./must-leave.ts";
 import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { warnUnusedByEntry } from "./entry-options.ts";
 import { timeoutAsWait } from "./timeout-as-wait.ts";
 
@@ -184,7 +184,7 @@ function leaveRound(
   options: WaitOptions,
   endsLease: boolean,
 ): Promise<void> {
-  warnUnknown(context.host, "rendezvous.leave", options, ["wait", "signal"]);
+  refuseUnknown("rendezvous.leave", options, ["wait", "signal"]);
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
     runOperation("leaveRendezvous", local.leaveRendezvous, [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, { untilMs: deadlineOf(context, wait), signal }, (waitMs) => {

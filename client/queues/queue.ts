@@ -53,7 +53,7 @@ import type { Codec } from "../keys/values.ts";
 import { formatDuration, parseDurationOption, warnIgnored } from "../warnings.ts";
 import { type BadValue, type Decoded, logBadValue, tryDecode } from "../keys/decode.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of a `Queue`. */
 export interface QueueOptions {
@@ -271,7 +271,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    * @returns an empty array if none arrives within `wait` @throws QuorateError `timeout` if the store does not respond in time
    */
   take(options: TakeOptionsOf = {}): Promise<QueueMessage<T>[]> {
-    warnUnknown(this.#context.host, "take", options, ["max", "wait", "visibility", "consumer", "ack", "signal"]);
+    refuseUnknown("take", options, ["max", "wait", "visibility", "consumer", "ack", "signal"]);
     return withWaitTimeout(this.#context, options, (given) => this.#take(given), errNoResponse);
   }
 
@@ -297,7 +297,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    */
   async consume(handle: (message: QueueMessage<T>) => Promise<unknown>, options: ConsumeOptionsOf = {}): Promise<void> {
     checkHandler(handle);
-    warnUnknown(this.#context.host, "consume", options, CONSUME_OPTIONS);
+    refuseUnknown("consume", options, CONSUME_OPTIONS);
     const { visibility, onError, ...rest } = options;
     const work = async (delivery: Delivery): Promise<void> => {
       const message = await this.#forHandler(delivery);
@@ -317,7 +317,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
    */
   async drain(handle: (message: QueueMessage<T>) => unknown, options: DrainOptions = {}): Promise<Drained> {
     checkHandler(handle);
-    warnUnknown(this.#context.host, "drain", options, [...CONSUME_OPTIONS, "deadline"]);
+    refuseUnknown("drain", options, [...CONSUME_OPTIONS, "deadline"]);
     const { deadline, visibility, onError, ...rest } = options;
     const { host } = this.#context;
     const span = deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : deadline;
@@ -348,7 +348,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
 
   /** Replaces the settings of the queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
   configure(settings: Partial<QueueSettings>): Promise<QueueSettings> {
-    warnUnknown(this.#context.host, "queue.configure", settings, ["maxLength", "maxDeliveries", "fair"]);
+    refuseUnknown("queue.configure", settings, ["maxLength", "maxDeliveries", "fair"]);
     return setQueue(this.#context, this.#name, settings);
   }
 

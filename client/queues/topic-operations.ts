@@ -10,7 +10,7 @@ import {
   parseAfter,
   readEvents as readByKeys,
 } from "../../core/recipes/queues/topic.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "../wire/calls.ts";
@@ -38,7 +38,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
 
 /** Reads the events after a cursor, in order. The page has `reset` if some may already have been deleted. */
 export async function readEvents(context: RecipeContext, name: string, options: EventsOptions = {}): Promise<Page> {
-  warnUnknown(context.host, "topic.read", options, ["after", "limit", "signal", "serializable", "minRevision"]);
+  refuseUnknown("topic.read", options, ["after", "limit", "signal", "serializable", "minRevision"]);
   const after = parseAfter(options.after ?? 0);
   const { reset, ...page } = await readByKeys(context, name, { ...options, after });
   if (!reset) return page;

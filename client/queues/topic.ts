@@ -23,7 +23,7 @@ import { TopicAcks } from "./topic-acks.ts";
 import { TopicCheckpoints } from "./topic-checkpoints.ts";
 import { type SavedCursor, afterLoss, parseCursor } from "./topic-cursor.ts";
 import { CallOrder } from "../operations/call-order.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { type ValueSource, tryDecode, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 
@@ -108,14 +108,14 @@ export class Topic<T, In = T> {
 
   /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
   delete(options?: CallOptions): Promise<void> {
-    warnUnknown(this.#context.host, "topic.delete", options, ["signal"]);
+    refuseUnknown("topic.delete", options, ["signal"]);
     return deleteTopic(this.#context, this.#name, options);
   }
 
   /** Yields every event from the starting point on. Ends without an error when the signal fires. */
   async *subscribe(options: SubscribeOptions = {}): AsyncGenerator<TopicMessage<T>, void, void> {
     const { after, consumer, signal } = options;
-    warnUnknown(this.#context.host, "topic.subscribe", options, ["after", "consumer", "signal"]);
+    refuseUnknown("topic.subscribe", options, ["after", "consumer", "signal"]);
     try {
       let opened = await firstResponse(this.#context, () => this.#openConsumer(consumer, after, signal), { signal, isLongLived: true });
       void opened.acks?.warnIfRefused(signal);
@@ -163,7 +163,7 @@ export class Topic<T, In = T> {
     const topic = this.#name;
     const source = (): ValueSource => ({ what: `event ${revision} of the topic ${JSON.stringify(topic)}`, details: { topic, revision } });
     const ack = async (options?: CallOptions): Promise<void> => {
-      warnUnknown(this.#context.host, "event.ack", options, ["signal"]);
+      refuseUnknown("event.ack", options, ["signal"]);
       if (acks === undefined) throw errBadField("consumer", "consumer: set it when subscribing, to save a position");
       await acks.ack(revision, options?.signal);
     };

@@ -10,7 +10,7 @@ import { serverOf } from "../operations/operation.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { warnOnce } from "../warnings.ts";
 import { unitWarning } from "../../core/recipes/unit-warning.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { warnAboutAddress } from "./address-warning.ts";
 
@@ -51,7 +51,7 @@ export async function announceService(
   info: AnnouncedService,
   options: AnnounceOptions = {},
 ): Promise<Announcement> {
-  warnUnknown(context.host, "services.announce", options, ["force", ...REGISTRATION_OPTIONS]);
+  refuseUnknown("services.announce", options, ["force", ...REGISTRATION_OPTIONS]);
   warnAboutAddress(info);
   const { ttl = "1d", secret, force, signal } = options;
   const ttlSeconds = holdTtlSeconds(ttl, "7d");
@@ -71,7 +71,7 @@ export async function withdrawService(
   secret: string,
   options: CallOptions = {},
 ): Promise<void> {
-  warnUnknown(context.host, "services.withdraw", options, ["signal"]);
+  refuseUnknown("services.withdraw", options, ["signal"]);
   const call = callOf<void>("DELETE", instancePath(name, id), undefined, undefined, headersOf(context, secret));
   return serverOf(context, "withdrawService").call(call, options.signal);
 }

@@ -18,7 +18,7 @@ import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 
 /** Options for joining a group. */
@@ -53,7 +53,7 @@ export class Membership {
 
   /** Joins a group. @throws QuorateError `conflict` if the ID belongs to another client; `badField` */
   static async join(context: RecipeContext, name: string, data: unknown, options: JoinOptions = {}): Promise<Membership> {
-    warnUnknown(context.host, "group.join", options, ["id", "onStale", ...REGISTRATION_OPTIONS]);
+    refuseUnknown("group.join", options, ["id", "onStale", ...REGISTRATION_OPTIONS]);
     const { id = randomLease(context), onStale, ...rest } = options;
     const value = { data, since: context.host.clockMs() };
     const target = { kind: "groups", name, id, prefix: groupPrefix(name) } as const;

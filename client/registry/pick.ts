@@ -8,14 +8,14 @@ import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/
 import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { sendRead, unless } from "../wire/calls.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { FILTER_OPTIONS, READ_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { urlInAddress } from "../../core/recipes/registry/address-url.ts";
 import { checkStrategy, strategyOf } from "../../core/recipes/registry/picker.ts";
 
 /** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
 export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
-  warnUnknown(context.host, "pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
+  refuseUnknown("pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
   const { zone, key } = options;
   checkStrategy(context.host, options, key);
   const strategy = strategyOf(options, key); // a server of 0.8 would use `p2c`
@@ -38,8 +38,8 @@ export function pickInstance(
   wanted: PickInstanceOptions = {},
   options: ReadOptions = {},
 ): Promise<Instance | undefined> {
-  warnUnknown(context.host, "services.pick", wanted, [...FILTER_OPTIONS, "key", "signal"]);
-  warnUnknown(context.host, "services.pick", options, READ_OPTIONS);
+  refuseUnknown("services.pick", wanted, [...FILTER_OPTIONS, "key", "signal"]);
+  refuseUnknown("services.pick", options, READ_OPTIONS);
   const { key, status, tag, zone } = wanted;
   const read = { ...options, signal: options.signal ?? wanted.signal };
   return runOperation("pickInstance", local.pickInstance, [context, name, wanted, options], (store) =>

@@ -3,7 +3,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type NodeStatus, checkNode, poolPrefix } from "../../core/recipes/registry/pools.ts";
 import type { Value } from "../../core/recipes/registry/registry.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { REPORT_TOLERANCE } from "../../core/recipes/registry/two-choices.ts";
 import { keepTrying } from "../../core/recipes/background-work.ts";
@@ -37,7 +37,7 @@ export class PoolMember {
     status: NodeStatus,
     options: RegistrationOptions = {},
   ): Promise<PoolMember> {
-    warnUnknown(context.host, "pool.join", options, REGISTRATION_OPTIONS);
+    refuseUnknown("pool.join", options, REGISTRATION_OPTIONS);
     const target = { kind: "pools", name: pool, id, prefix: poolPrefix(pool) } as const;
     const value = { ...checkNode(status), updatedAt: context.host.clockMs() };
     return new PoolMember(context, await Registration.open(context, target, value, options), status);

@@ -4,7 +4,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { isOriginUnreachable } from "../../core/recipes/push/response.ts";
 import type { Instance } from "../../core/recipes/registry/services.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { Delivery, type DeliveryOptions, type Outcome, discard } from "./balancer/delivery.ts";
 import { type Targets, targetsOf } from "./balancer/targets.ts";
 import type { GatewayOptions } from "./gateway/headers.ts";
@@ -69,10 +69,10 @@ export function serviceFetch(
   name: string,
   options: ServiceFetchOptions = {},
 ): (input: string | URL | Request, init?: RequestInit) => Promise<Response> {
-  warnUnknown(context.host, "services.fetch", options, OPTION_NAMES);
+  refuseUnknown("services.fetch", options, OPTION_NAMES);
   const { zone, tag, maxAge = "2s", staleIfError = "5m", attemptTimeout, maxAttempts, fetch: custom } = options;
   const gateway = options.gateway === true ? {} : options.gateway || undefined;
-  warnUnknown(context.host, "services.fetch", gateway, ["trustProxy", "clientAddress", "compressed"]);
+  refuseUnknown("services.fetch", gateway, ["trustProxy", "clientAddress", "compressed"]);
   const sending: SendOptions = { custom, gateway };
   const usable = (instances: readonly Instance[]): Targets => targetsOf(instances, { tag, zone });
   const errNoInstance = (): QuorateError =>

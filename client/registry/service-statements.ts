@@ -2,7 +2,7 @@
 import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { serverOf } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
@@ -20,7 +20,7 @@ export interface RequireServiceOptions extends CallOptions {
  */
 export async function requireService(context: RecipeContext, name: string, options: RequireServiceOptions = {}): Promise<void> {
   if (typeof options !== "object") throw errBadField("options", "options: must be an object, such as { min: 2 }");
-  warnUnknown(context.host, "services.require", options, ["min", "signal"]);
+  refuseUnknown("services.require", options, ["min", "signal"]);
   const path = pathWith(`/v1/required-services/${segmentOf(name)}`, { min: options.min });
   return serverOf(context, "requireService").call(
     callOf<void>("PUT", path, undefined, undefined, alwaysRetried(context.host)),
@@ -30,7 +30,7 @@ export async function requireService(context: RecipeContext, name: string, optio
 
 /** Ends the requirement of a service, if it has one. It is then down only while callers ask for it. */
 export async function stopRequiringService(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
-  warnUnknown(context.host, "services.stopRequiring", options, ["signal"]);
+  refuseUnknown("services.stopRequiring", options, ["signal"]);
   const call = callOf<void>("DELETE", `/v1/required-services/${segmentOf(name)}`, undefined, undefined, alwaysRetried(context.host));
   return serverOf(context, "stopRequiringService").call(call, options.signal);
 }
@@ -42,7 +42,7 @@ export async function stopRequiringService(context: RecipeContext, name: string,
  * caller of it
  */
 export async function retireService(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
-  warnUnknown(context.host, "services.retire", options, ["signal"]);
+  refuseUnknown("services.retire", options, ["signal"]);
   const call = callOf<void>("PUT", `/v1/retired-services/${segmentOf(name)}`, undefined, undefined, alwaysRetried(context.host));
   return serverOf(context, "retireService").call(call, options.signal);
 }

@@ -3,7 +3,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { type ServiceInfo, checkService, servicePrefix } from "../../core/recipes/registry/services.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { warnAboutAddress } from "./address-warning.ts";
 import { parseDurationOption } from "../warnings.ts";
@@ -75,7 +75,7 @@ export async function registerService(
   info: ServiceInfo,
   options: RegistrationOptions = {},
 ): Promise<ServiceRegistration> {
-  warnUnknown(context.host, "services.register", options, REGISTRATION_OPTIONS);
+  refuseUnknown("services.register", options, REGISTRATION_OPTIONS);
   warnAboutAddress(info);
   const { ttl = TTL, secret, signal } = options;
   const target = { kind: "services", name, id, prefix: servicePrefix(name) } as const;

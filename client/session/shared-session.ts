@@ -11,7 +11,7 @@ import { within } from "../../core/recipes/scope.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
 import { timeoutAsWait } from "../locks/timeout-as-wait.ts";
 import { warnOnce } from "../warnings.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** The options beyond those of every acquisition. */
 const OPTIONS_BY_KIND: Readonly<Record<string, readonly string[]>> = {
@@ -36,13 +36,7 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
   const options = timeoutAsWait(given);
   const { session, timeout, ...others } = options as O & { readonly timeout?: unknown };
   if (timeout !== undefined) warnOnce('acquiring ignores the option "timeout": use "wait"');
-  warnUnknown<Record<string, unknown>>(context.host, "acquiring", others, [
-    "wait",
-    "ttl",
-    "id",
-    "signal",
-    ...(OPTIONS_BY_KIND[kind] ?? []),
-  ]);
+  refuseUnknown<Record<string, unknown>>("acquiring", others, ["wait", "ttl", "id", "signal", ...(OPTIONS_BY_KIND[kind] ?? [])]);
   if (session === undefined) return acquire(options);
   const prefix = prefixOf(kind, name);
   if (session.listClaims(prefix).length === 0) {

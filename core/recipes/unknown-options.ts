@@ -1,20 +1,46 @@
-/** Reports options that a call does not use. They are not refused, because programs that pass them must keep working. */
+/** Refuses options that a call does not have. A call that dropped one would run without its condition, limit or expiry. */
+import { errBadField } from "../errors.ts";
 import type { Host } from "./client-port.ts";
 
 /**
- * Warns once about each option that is not known. Call it where the user's own object arrives.
+ * Call it where the user's own object arrives, before anything is sent. An option that is undefined is absent.
  * @param call the name under which the user knows it, such as `barrier.wait`
+ * @throws QuorateError `badField`
  */
-export function warnUnknown<Options extends object>(
-  host: Pick<Host, "warn">,
+export function refuseUnknown<Options extends object>(
   call: string,
   options: Options | undefined,
-  known: readonly NoInfer<keyof Options>[],
+  known: readonly NoInfer<keyof Options & string>[],
 ): void {
-  // An instance of a class, such as a hold, may be passed for its `signal`.
-  if (host.warn === undefined || options?.constructor !== Object) return;
-  for (const [name, value] of Object.entries(options)) {
-    const isIgnored = value !== undefined && !known.includes(name as keyof Options);
-    if (isIgnored) host.warn(`${call} ignores the option ${JSON.stringify(name)}`, `${call} ${name}`);
+  if (options === undefined || options === null) return;
+  if (typeof options !== "object") throw errBadField("options", `${call} takes ${listOf(known)}, and was given a ${typeof options}`);
+  if (!isPlain(options)) return;
+  for (const name in options) {
+    if (options[name] === undefined || known.includes(name)) continue;
+    const meant = known.find((other) => other.toLowerCase() === name.toLowerCase());
+    const advice = meant === undefined ? `it takes ${listOf(known)}` : `write "${meant}"`;
+    throw errBadField(name, `${call} has no option ${JSON.stringify(name)}: ${advice}`);
   }
+}
+
+/**
+ * An instance of a class, such as a hold or a `Request`, may be passed for its `signal`. The test holds for objects of another realm too,
+ * such as those of a test runner's sandbox.
+ */
+function isPlain(options: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(options);
+  return prototype === null || Object.getPrototypeOf(prototype) === null;
+}
+
+function listOf(known: readonly string[]): string {
+  return known.length === 0 ? "no options" : `{ ${known.join(", ")} }`;
+}
+
+export function warnUnknown<Options extends object>(
+  _host: Pick<Host, "warn">,
+  call: string,
+  options: Options | undefined,
+  known: readonly NoInfer<keyof Options & string>[],
+): void {
+  refuseUnknown(call, options, known);
 }

@@ -7,13 +7,12 @@ import { configRoute } from "../../client/cached/config-route.ts";
 import type { ConfigSnapshot, Duration, StandardSchema } from "../../client/client.ts";
 import { isConfigSchema } from "../../client/config/config-schema.ts";
 import type { HttpStore } from "../../client/transport/http-store.ts";
-import { warnOnce } from "../../client/warnings.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
 import type { Host, Store } from "../../core/recipes/client-port.ts";
 import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { type ConfigReader, type Reading, defaultsReader, schemaReader } from "./config-readers.ts";
 import {
@@ -87,7 +86,7 @@ export function config(
   shape: object,
   options: ConfigOptions = {},
 ): MiddlewareHandler<{ Variables: { config: object; configStale?: boolean } }> {
-  warnUnknown({ warn: warnOnce }, "the config middleware", options, [...REACH_OPTIONS, "maxAge", "onInvalid"]);
+  refuseUnknown("the config middleware", options, [...REACH_OPTIONS, "maxAge", "onInvalid"]);
   const { maxAge = "5s", onError = "allow", onInvalid } = options;
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   const reader = isConfigSchema(shape)

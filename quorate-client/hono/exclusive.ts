@@ -7,8 +7,7 @@ import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
 import { type ClientSource, type ReachOptions, REACH_OPTIONS, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
-import { warnOnce } from "../../client/warnings.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of the `exclusive` middleware. */
 export interface ExclusiveOptions extends ReachOptions {
@@ -41,7 +40,7 @@ export function exclusive(
   name: string | ((c: Context) => string | Promise<string>),
   options: ExclusiveOptions = {},
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }> {
-  warnUnknown({ warn: warnOnce }, "exclusive", options, [...REACH_OPTIONS, "wait", "ttl"]);
+  refuseUnknown("exclusive", options, [...REACH_OPTIONS, "wait", "ttl"]);
   const waitMs = milliseconds(options.wait ?? "10s", "wait");
   return async (c, next) => {
     const q = await clientFor(client, c);

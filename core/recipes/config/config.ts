@@ -25,7 +25,7 @@ import { jsonOf, storedIn } from "../stored.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { spellingRanges } from "./key-spellings.ts";
 import { isPromiseLike, logRejection } from "../callbacks.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { type PublicationKind, checkPublicationSize } from "./limits.ts";
 import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
@@ -234,7 +234,7 @@ export async function setConfigSchema(
   options: CallOptions = {},
 ): Promise<AsOf> {
   const key = schemaKey(namespace);
-  warnUnknown(context.host, "setConfigSchema", options, ["signal"]);
+  refuseUnknown("setConfigSchema", options, ["signal"]);
   if (schema !== null) {
     const stored = utf8Encode(JSON.stringify(jsonSchemaOf(context.host, namespace, schema)));
     return { revision: await declareSetting(context, key, stored, options) };
@@ -260,13 +260,7 @@ export async function readConfig(
   namespace: string,
   options: ReadOptions & { revision?: number | undefined } = {},
 ): Promise<ConfigSnapshot> {
-  warnUnknown<typeof options & RecipeRetryOptions>(context.host, "readConfig", options, [
-    "signal",
-    "revision",
-    "serializable",
-    "minRevision",
-    "until",
-  ]);
+  refuseUnknown<typeof options & RecipeRetryOptions>("readConfig", options, ["signal", "revision", "serializable", "minRevision", "until"]);
   const prefix = configPrefix(namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
@@ -326,7 +320,7 @@ export async function* subscribeConfig(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigStep, void, void> {
-  warnUnknown(context.host, "subscribeConfig", options, [...FOLLOW_OPTIONS, "onInterrupted"]);
+  refuseUnknown("subscribeConfig", options, [...FOLLOW_OPTIONS, "onInterrupted"]);
   const prefix = configPrefix(namespace);
   let entries: ReadonlyMap<string, ConfigEntry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
@@ -355,7 +349,7 @@ export async function* subscribeDeltas(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigDelta, void, void> {
-  warnUnknown(context.host, "subscribeConfig", options, FOLLOW_OPTIONS);
+  refuseUnknown("subscribeConfig", options, FOLLOW_OPTIONS);
   const prefix = configPrefix(namespace);
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
     if (kvs !== null) {
@@ -392,7 +386,7 @@ export async function* newestConfig(
   namespace: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigSnapshot, void, void> {
-  warnUnknown(context.host, "newestConfig", options, FOLLOW_OPTIONS);
+  refuseUnknown("newestConfig", options, FOLLOW_OPTIONS);
   const { signal, after } = options;
   const onFollowing = (isFollowing: boolean): void => logRejection(context.host, "onFollowing", options.onFollowing?.(isFollowing));
   // Its errors are thrown, so they need not be logged.
@@ -436,7 +430,7 @@ export class NearConfig {
   /** @internal */
   constructor(context: RecipeContext, namespace: string, options: FollowOptions & StaleOptions, prepare: PrepareState);
   constructor(context: RecipeContext, namespace: string, options: FollowOptions & StaleOptions = {}, prepare?: PrepareState) {
-    warnUnknown(context.host, "NearConfig", options, [...FOLLOW_OPTIONS, "onStale"]);
+    refuseUnknown("NearConfig", options, [...FOLLOW_OPTIONS, "onStale"]);
     const { signal, after, onFollowing: listener } = options;
     this.#host = context.host;
     this.#namespace = namespace;

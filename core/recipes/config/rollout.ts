@@ -13,7 +13,7 @@ import { type FollowOptions, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "../requests.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { untilState } from "../until-state.ts";
 import { withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -72,7 +72,7 @@ export async function acknowledgeConfig(
 
 /** Reads which revision each consumer uses. */
 export async function configRollout(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<Rollout> {
-  warnUnknown(context.host, "configRollout", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("configRollout", options, ["signal", "serializable", "minRevision"]);
   const prefix = prefixOf(KIND, namespace);
   const { kvs, revision } = await readUnder(context, prefix, options);
   const consumers = new Map<string, number>();
@@ -92,7 +92,7 @@ export async function whenRolledOut(
   revision: number,
   options: WaitOptions & { atLeast?: number | undefined } = {},
 ): Promise<Rollout | null> {
-  warnUnknown(context.host, "whenRolledOut", options, ["wait", "signal", "atLeast"]);
+  refuseUnknown("whenRolledOut", options, ["wait", "signal", "atLeast"]);
   const { wait, signal, atLeast } = options;
   const prefix = prefixOf(KIND, namespace);
   const found = await untilState(

@@ -17,7 +17,7 @@ import { type PutAt, isNotApplied, putAt } from "../put-at.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { holdsNumber, lastChangeOf, notDeleted, notWrittenAfter, sumOf } from "./counter-shards.ts";
 
 const KIND = "counters";
@@ -211,7 +211,7 @@ export async function readCounter(
   name: string,
   options: ReadOptions = {},
 ): Promise<Count & { modRevision: number }> {
-  warnUnknown(context.host, "readCounter", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("readCounter", options, ["signal", "serializable", "minRevision"]);
   const request = txnOf([], [rangeOp(oneKey(keyOf(name))), rangeOp(shardKeysOf(name))]);
   const result = await commit(context, request, options);
   const { value, modRevision } = seenIn([...foundAt(result, 0), ...foundAt(result, 1)]);

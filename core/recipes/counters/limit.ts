@@ -21,7 +21,7 @@ import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type HostWithLeasePolicy, type SharedLease, isShorterLease, sharedLeaseFor, withSharedLease } from "../session/shared-lease.ts";
 import { objectIn, storedIn } from "../stored.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { planWrite } from "../plan-write.ts";
 
 const KIND = "limits";
@@ -260,8 +260,8 @@ export function decide(
  * @throws QuorateError `badField`
  */
 export async function setLimit(context: RecipeContext, name: string, rule: Rule, options: CallOptions = {}): Promise<AsOf> {
-  warnUnknown(context.host, "limiter.setRule", options, ["signal"]);
-  warnUnknownInRule(context, rule);
+  refuseUnknown("limiter.setRule", options, ["signal"]);
+  refuseUnknownInRule(rule);
   const rate = rateOf(rule);
   const value = utf8Encode(JSON.stringify({ limit: rate.limit, per: rate.perMs, burst: rate.burst }));
   const needed = sharedLeaseFor(refillMs(rate));
@@ -298,7 +298,7 @@ export async function limitRule(
   name: string,
   options: ReadOptions = {},
 ): Promise<(AsOf & { rate: Rate; changed: number }) | null> {
-  warnUnknown(context.host, "limitRule", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("limitRule", options, ["signal", "serializable", "minRevision"]);
   const { kvs, revision } = await readKeys(context, readOf(oneKey(ruleKey(name))), options);
   const [kv] = kvs;
   return kv === undefined ? null : { rate: rateIn(kv), changed: kv.modRevision, revision };
@@ -306,13 +306,13 @@ export async function limitRule(
 
 /** Makes the whole burst of a subject available again. */
 export async function resetLimit(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
-  warnUnknown(context.host, "limiter.reset", options, ["signal"]);
+  refuseUnknown("limiter.reset", options, ["signal"]);
   await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject))), ...recordOps(context)]), options);
 }
 
 /** Warns about fields that a rule does not have. */
-export function warnUnknownInRule({ host }: RecipeContext, rule: Rule | undefined): void {
-  warnUnknown(host, "the rule of a rate limit", rule, ["limit", "per", "burst"]);
+export function refuseUnknownInRule(rule: Rule | undefined): void {
+  refuseUnknown("the rule of a rate limit", rule, ["limit", "per", "burst"]);
 }
 
 /** The key of the rule of a name. */

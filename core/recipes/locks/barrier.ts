@@ -16,7 +16,7 @@ import { ownerValue } from "../stored.ts";
 import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
 import { mayRevoke } from "../session/revocation.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 
 export interface CloseOptions extends SessionOptions {
   /**
@@ -71,7 +71,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
 
 /** Opens a barrier and releases all waiters. @returns false if it was already open; true after a lost response */
 export async function openBarrier(context: RecipeContext, name: string, options: CallOptions = {}): Promise<boolean> {
-  warnUnknown(context.host, "openBarrier", options, ["signal"]);
+  refuseUnknown("openBarrier", options, ["signal"]);
   const request = txnOf([], [deleteOp(oneKey(keyOf(name))), ...recordOps(context)]);
   const open = async (isAgain: boolean): Promise<boolean> => {
     const [response] = (await context.store.txn(request, options)).responses;
@@ -89,7 +89,7 @@ export interface BarrierState {
 
 /** Reads whether a barrier is closed. */
 export async function barrierState(context: RecipeContext, name: string, options: RecipeRetryOptions = {}): Promise<BarrierState> {
-  warnUnknown<RecipeRetryOptions & ReadOptions>(context.host, "barrierState", options, [
+  refuseUnknown<RecipeRetryOptions & ReadOptions>("barrierState", options, [
     "signal",
     "serializable",
     "minRevision",

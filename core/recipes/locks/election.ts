@@ -27,7 +27,7 @@ import {
   acquireOrLeave,
 } from "./acquisition.ts";
 import { LatestWrite } from "../latest-write.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { withJson } from "../with-json.ts";
 
 const KIND = "elections";
@@ -163,7 +163,7 @@ export function releaseCandidature(context: RecipeContext, name: string, lease: 
 
 /** Reads the leader and the waiting candidates. */
 export async function electionState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<ElectionState> {
-  warnUnknown(context.host, "electionState", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("electionState", options, ["signal", "serializable", "minRevision"]);
   const line = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
   const { kvs, revision } = await readKeys(context, line, options);
   const [leader = null, ...rest] = kvs.map(candidateIn);
@@ -196,7 +196,7 @@ export async function* observeUnder(
   options?: CallOptions | AbortSignal,
 ): AsyncGenerator<Observation, void, void> {
   const given = options && "aborted" in options ? { signal: options } : options;
-  warnUnknown(context.host, "election.observe", given, ["signal"]);
+  refuseUnknown("election.observe", given, ["signal"]);
   const signal = given?.signal;
   const read = (request: TxnRequest) => commit(context, request, { signal, until: Infinity });
   for await (const { first, revision } of followFirst(context.store, read, prefix, signal)) {

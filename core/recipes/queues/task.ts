@@ -23,7 +23,7 @@ import { LatestWrite, type Swap } from "../latest-write.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 import { within } from "../scope.ts";
 import { errForeignValue, objectIn } from "../stored.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { untilEvent } from "../until-event.ts";
 
 const KIND = "tasks";
@@ -103,8 +103,8 @@ export async function reportProgress(
   lease: LeaseId,
   options: ReportOptions = {},
 ): Promise<AsOf> {
-  warnUnknown(context.host, "reportProgress", options, ["signal", "send"]);
-  warnUnknown(context.host, "task.report", progress, ["state", "percent", "note"]);
+  refuseUnknown("reportProgress", options, ["signal", "send"]);
+  refuseUnknown("task.report", progress, ["state", "percent", "note"]);
   const { signal, send } = options;
   signal?.throwIfAborted();
   const { state = "running", percent, note } = progress;
@@ -155,7 +155,7 @@ export async function taskSpec(context: RecipeContext, name: string, options: Re
 
 /** Reads the specification of a task, and the progress of each worker. */
 export async function taskState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<TaskState> {
-  warnUnknown(context.host, "taskState", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("taskState", options, ["signal", "serializable", "minRevision"]);
   const request = txnOf(
     [],
     [rangeOp(oneKey(keyOf(name, "spec"))), rangeOp(keysUnder(keyOf(name, "p/"))), rangeOp(keysUnder(keyOf(name, "w/")))],
@@ -190,7 +190,7 @@ export function taskChange(
 /** Waits for the next change after a revision. Also returns if that history is gone, as after a restore. @throws the signal's reason */
 export function taskChange(context: RecipeContext, name: string, after: number, options?: CallOptions): Promise<void>;
 export async function taskChange(context: RecipeContext, name: string, after: number, options: WaitOptions = {}): Promise<boolean | void> {
-  warnUnknown(context.host, "task.whenChanged", options, ["wait", "signal"]);
+  refuseUnknown("task.whenChanged", options, ["wait", "signal"]);
   const { wait, signal } = options;
   const keys = keysUnder(prefixOf(KIND, name));
   if (wait === undefined) {

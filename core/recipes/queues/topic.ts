@@ -23,7 +23,7 @@ import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rang
 import { SLOWEST, type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "topics";
 const MINUTE_MS = 60_000;
@@ -112,7 +112,7 @@ export async function readRetention(
   name: string,
   options: ReadOptions = {},
 ): Promise<AsOf & { retention: Retention; modRevision: number }> {
-  warnUnknown(context.host, "readRetention", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("readRetention", options, ["signal", "serializable", "minRevision"]);
   const request = readOf(oneKey(retentionKey(name)));
   const { kvs, revision } = await readKeys(context, request, options);
   return { retention: retentionIn(kvs[0]), modRevision: kvs[0]?.modRevision ?? 0, revision };
@@ -135,7 +135,7 @@ export async function setRetention(context: RecipeContext, name: string, retenti
   if (unknown !== undefined && retention.maxAgeMs === undefined) {
     throw errBadField(unknown, `${unknown}: the options of setRetention are maxAgeMs and maxCount`);
   }
-  warnUnknown(context.host, "setRetention", others, []);
+  refuseUnknown("setRetention", others, []);
   if (!(maxAgeMs >= MINUTE_MS && maxAgeMs <= AGE_MS_MAX)) throw errBadField("maxAge", "maxAge: must be from 1m to 366d");
   if (maxCount !== null && !(Number.isSafeInteger(maxCount) && maxCount >= 1)) {
     throw errBadField("maxCount", "maxCount: must be a whole number above 0");
@@ -263,7 +263,7 @@ interface FromOptions extends CallOptions {
  * @throws QuorateError `badField`
  */
 export async function* subscribe(context: RecipeContext, name: string, options: FromOptions = {}): AsyncGenerator<TopicStep, void, void> {
-  warnUnknown(context.host, "topic.subscribe", options, ["after", "signal", "read"]);
+  refuseUnknown("topic.subscribe", options, ["after", "signal", "read"]);
   const { signal } = options;
   try {
     let cursor = await startCursor(context, name, options);
@@ -339,7 +339,7 @@ export interface Cursor {
 
 /** Reads the cursor of a consumer. @throws QuorateError `conflict` if its key holds something else */
 export async function readCursor(context: RecipeContext, name: string, consumer: string, options: ReadOptions = {}): Promise<Cursor> {
-  warnUnknown(context.host, "readCursor", options, ["signal", "serializable", "minRevision"]);
+  refuseUnknown("readCursor", options, ["signal", "serializable", "minRevision"]);
   const kv = await readCursorKey(context, name, consumer, options);
   return { after: positionIn(kv), modRevision: kv?.modRevision ?? 0 };
 }
@@ -374,7 +374,7 @@ export async function moveCursor(
   from: Pick<Cursor, "modRevision">,
   options: CallOptions = {},
 ): Promise<Cursor> {
-  warnUnknown(context.host, "moveCursor", options, ["signal"]);
+  refuseUnknown("moveCursor", options, ["signal"]);
   if (!Number.isSafeInteger(after) || after < 0) throw errBadField("after", "after: must be the number of an event");
   // The random ID shows a retry whether this call or another one moved the cursor to the same position.
   const value = `${after} ${context.host.randomBytes(8).join()}` as Bytes;

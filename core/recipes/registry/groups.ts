@@ -16,7 +16,7 @@ import { openScope } from "../scope.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { untilState } from "../until-state.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { FOLLOW_OPTIONS, READ_OPTIONS, WAIT_OPTIONS } from "./option-names.ts";
 import { unitWarning } from "../unit-warning.ts";
 
@@ -73,7 +73,7 @@ export function groupPrefix(name: string): Bytes {
 
 /** Reads who is in a group. */
 export async function readGroup(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<View> {
-  warnUnknown(context.host, "readGroup", options, READ_OPTIONS);
+  refuseUnknown("readGroup", options, READ_OPTIONS);
   const registry = await readRegistry(context, groupPrefix(name), options);
   return inSlices(context.host, registry.entries.size, membersIn(registry));
 }
@@ -84,7 +84,7 @@ export async function* watchGroup(
   name: string,
   given: WatchGroupOptions = {},
 ): AsyncGenerator<ViewStep, void, void> {
-  warnUnknown(context.host, "group.watch", given, ["stableFor", ...FOLLOW_OPTIONS]);
+  refuseUnknown("group.watch", given, ["stableFor", ...FOLLOW_OPTIONS]);
   const { stableFor, ...options } = given;
   if (stableFor === undefined) return yield* rawViews(context, name, options);
   context.host.warn?.(unitWarning("stableFor", stableFor));
@@ -172,7 +172,7 @@ export async function whenGroup(
   isSo: (view: View) => boolean | Promise<boolean>,
   options: WaitOptions = {},
 ): Promise<View | null> {
-  warnUnknown(context.host, "a wait for a group", options, WAIT_OPTIONS);
+  refuseUnknown("a wait for a group", options, WAIT_OPTIONS);
   const { wait, signal } = options;
   return untilState<View>(
     context,

@@ -1,4 +1,4 @@
-/** Names of the options that pools, groups and services share, for `warnUnknown`. */
+/** Names of the options that pools, groups and services share, for `refuseUnknown`. */
 
 export const READ_OPTIONS = ["signal", "serializable", "minRevision"] as const;
 export const FOLLOW_OPTIONS = ["signal", "after", "onFollowing"] as const;

@@ -8,7 +8,7 @@ import type { Host } from "../client-port.ts";
 import { Ejection } from "./ejection.ts";
 import { highest } from "./rendezvous-hash.ts";
 import { TwoChoices, sizeOf } from "./two-choices.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 
 /**
  * `p2c`: the less busy of two random nodes. `weighted`: at random, in proportion to the weights. `zone`: nodes of the same zone, as long as
@@ -93,7 +93,7 @@ export class Picker {
   /** Creates a picker. `host` is that of a client. @throws QuorateError `badField` */
   constructor(host: Host, options: PickOptions = {}) {
     const { strategy, zone } = options;
-    warnUnknown(host, "Picker", options, ["strategy", "zone"]);
+    refuseUnknown("Picker", options, ["strategy", "zone"]);
     checkStrategy(host, { strategy, zone });
     this.#host = host;
     this.#strategy = strategyOf(options);

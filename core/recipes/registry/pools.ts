@@ -22,7 +22,7 @@ import {
   watchRegistry,
 } from "./registry.ts";
 import { type Steps, inSlices, unsliced } from "../../flow/steps.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { WatchedList } from "./watched-list.ts";
 
@@ -81,14 +81,14 @@ export function checkNode(status: NodeStatus): Value {
 
 /** Reads the nodes of a pool. */
 export async function readPool(context: RecipeContext, pool: string, options: ReadOptions = {}): Promise<PoolState> {
-  warnUnknown(context.host, "readPool", options, READ_OPTIONS);
+  refuseUnknown("readPool", options, READ_OPTIONS);
   const registry = await readRegistry(context, poolPrefix(pool), options);
   return inSlices(context.host, registry.entries.size, stateOf(nodeList(context.host, pool), registry));
 }
 
 /** Yields the nodes, now and after each change, and nothing during an outage. Ends without an error when the signal fires. */
 export async function* watchPool(context: RecipeContext, pool: string, options: FollowOptions = {}): AsyncGenerator<PoolState, void, void> {
-  warnUnknown(context.host, "watchPool", options, FOLLOW_OPTIONS);
+  refuseUnknown("watchPool", options, FOLLOW_OPTIONS);
   const list = nodeList(context.host, pool);
   for await (const registry of watchRegistry(context, poolPrefix(pool), options))
     yield await inSlices(context.host, registry.entries.size, stateOf(list, registry));
@@ -142,7 +142,7 @@ export class Pool {
 
   /** Reads a pool and follows its changes. */
   static async open(context: RecipeContext, pool: string, options: PickOptions & ReadOptions & StaleOptions = {}): Promise<Pool> {
-    warnUnknown(context.host, "pool.open", options, ["strategy", "zone", "onStale", ...READ_OPTIONS]);
+    refuseUnknown("pool.open", options, ["strategy", "zone", "onStale", ...READ_OPTIONS]);
     return new Pool(context, pool, options, await readUnder(context, poolPrefix(pool), options));
   }
 

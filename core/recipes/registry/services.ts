@@ -27,7 +27,7 @@ import {
 } from "./registry.ts";
 import { type ServiceCheck, type Verdict, statusWith, checkSettingsOf } from "./service-check.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
-import { warnUnknown } from "../unknown-options.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { urlInAddress } from "./address-url.ts";
 import { WatchedList } from "./watched-list.ts";
@@ -168,8 +168,8 @@ export async function listServices(
   filter: ServiceFilter & CallOptions = {},
   options: ReadOptions = {},
 ): Promise<ServiceList> {
-  warnUnknown(context.host, "services.list", filter, [...FILTER_OPTIONS, "signal"]);
-  warnUnknown(context.host, "services.list", options, READ_OPTIONS);
+  refuseUnknown("services.list", filter, [...FILTER_OPTIONS, "signal"]);
+  refuseUnknown("services.list", options, READ_OPTIONS);
   const registry = await readRegistry(context, servicePrefix(name), { ...options, signal: options.signal ?? filter.signal });
   return inSlices(context.host, registry.entries.size, serviceListOf(context.host, name, registry, filter));
 }
@@ -267,8 +267,8 @@ export async function* watchServices(
   filter: ServiceFilter & FollowOptions = {},
   options: FollowOptions = {},
 ): AsyncGenerator<ServiceStep, void, void> {
-  warnUnknown(context.host, "services.watch", filter, [...FILTER_OPTIONS, ...FOLLOW_OPTIONS]);
-  warnUnknown(context.host, "services.watch", options, FOLLOW_OPTIONS);
+  refuseUnknown("services.watch", filter, [...FILTER_OPTIONS, ...FOLLOW_OPTIONS]);
+  refuseUnknown("services.watch", options, FOLLOW_OPTIONS);
   const { host } = context;
   const list = new WatchedList((entry) => chosen(filter, instanceOrWarning(host, name, entry)));
   const { signal, after, onFollowing } = filter;
