@@ -12,9 +12,9 @@ import { tempDir } from "./temp-dir.ts";
 export const FIRST_RELEASE = "c2d043e";
 
 /** The release that users upgrade from. */
-export const NEWEST_RELEASE = "ac7dc8f2";
+export const NEWEST_RELEASE = "a0cde24e";
 /** Its number. This build must have a later one. */
-export const NEWEST_RELEASE_VERSION = "0.9.0";
+export const NEWEST_RELEASE_VERSION = "0.10.0";
 
 /** All releases, oldest first. After adding one, store its data with test/upgrade/fixtures/generate.ts. */
 export const RELEASES: readonly string[] = [
@@ -26,6 +26,7 @@ export const RELEASES: readonly string[] = [
   "e37e182e",
   "4f778c2a",
   "05ebb5c5",
+  "ac7dc8f2",
   NEWEST_RELEASE,
 ];
 
