@@ -40,7 +40,7 @@ describe.each([{ timeout: 300 }, { patience: 300 }, { timeout: 300, patience: "1
   });
 
   test("is how long idempotent waits to save a response", async () => {
-    await store.run(post(idempotent(client.q, options), () => client.network.partition()));
+    await store.run(post(idempotent(client.q, { ...options, owner: () => "ada" }), () => client.network.partition()));
     expect(store.time.now).toBeCloseTo(300, -2);
   });
 });
@@ -50,7 +50,7 @@ test.each(["timeout", "patience"])("an invalid %s is rejected by its own name", 
 });
 
 test.each(["retention", "keep"])("%s is how long idempotent replays a response", async (name) => {
-  const [middleware, handler] = [idempotent(client.q, { [name]: "10s" }), vi.fn<() => void>()];
+  const [middleware, handler] = [idempotent(client.q, { owner: () => "ada", [name]: "10s" }), vi.fn<() => void>()];
   for (const ms of [0, 9_000, 60_000]) {
     await store.advance(ms);
     await store.run(post(middleware, handler));
@@ -59,7 +59,7 @@ test.each(["retention", "keep"])("%s is how long idempotent replays a response",
 });
 
 test.each(["shouldStore", "keeps"])("%s decides whether idempotent stores a response", async (name) => {
-  await store.run(post(idempotent(client.q, { [name]: () => false })));
+  await store.run(post(idempotent(client.q, { owner: () => "ada", [name]: () => false })));
   expect(store.keys("idempotent/")).toEqual({});
 });
 

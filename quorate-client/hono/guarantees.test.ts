@@ -46,8 +46,8 @@ describe("idempotent", () => {
   beforeEach(() => void (runs = 0));
 
   const paid: Handler = (c) => c.text("paid", 201, { "set-cookie": "session=secret" });
-  const appWith = (handler = paid, options: IdempotentOptions = {}, q: Client = client.q): App =>
-    new Hono().post("/", idempotent(q, options), (c, next) => (runs++, handler(c, next)));
+  const appWith = (handler = paid, options: Partial<IdempotentOptions> = {}, q: Client = client.q): App =>
+    new Hono().post("/", idempotent(q, { owner: () => "ada", ...options }), (c, next) => (runs++, handler(c, next)));
   const paidAfter =
     (fault: () => unknown): Handler =>
     (c, next) => (fault(), paid(c, next));
@@ -55,19 +55,20 @@ describe("idempotent", () => {
   const start = (app: App, headers = {}) => send(app, { method: "POST", headers: { "idempotency-key": "k", ...headers } });
   const pay = (app: App, headers = {}) => store.run(start(app, headers));
 
-  test.each(["cookie", "x-api-key", "x-forwarded-user", "cf-access-jwt-assertion"])(
-    "neither replays nor runs for another %s",
-    async (name) => {
-      const app = appWith();
-      await pay(app, { [name]: "ada" });
-      expect((await pay(app, { [name]: "bob" })).status).toBe(422);
-      expect((await pay(app)).status).toBe(422);
-      const again = await pay(app, { [name]: "ada", "x-request-id": "2", "x-csrf-token": "2", "user-agent": "2" });
-      expect([await again.text(), runs]).toEqual(["paid", 1]);
-    },
-  );
+  test.each([undefined, {}, { owner: "ada" }])("is not created with the options %j", (options) => {
+    expect(() => idempotent(client.q, options as never)).toThrow("owner: (c) => c.var.user.id");
+  });
 
-  describe.each<[string, NonNullable<IdempotentOptions["owner"]>]>([
+  test("replays to the owner after a new token or cookie, and to nobody else", async () => {
+    const app = appWith(paid, { owner: async (c) => c.req.header("x-name") });
+    await pay(app, { "x-name": "ada", authorization: "Bearer old", cookie: "seen=1" });
+    const retry = await pay(app, { "x-name": "ada", authorization: "Bearer new", cookie: "seen=2" });
+    expect([retry.headers.get("set-cookie"), runs]).toEqual(["session=secret", 1]);
+    const other = await pay(app, { "x-name": "bob", authorization: "Bearer old", cookie: "seen=1" });
+    expect([other.headers.has("idempotent-replayed"), runs]).toEqual([false, 2]);
+  });
+
+  test.each<[string, IdempotentOptions["owner"]]>([
     ["undefined", () => undefined],
     ["an empty text", () => ""],
     ["undefined as text", () => "undefined"],
@@ -75,53 +76,34 @@ describe("idempotent", () => {
     ["a list without the user", () => ["shop", undefined] as never],
     ["an object without JSON", () => new Map() as never],
     ["a promise of undefined", async () => undefined],
-  ])("if the owner is %s", (_, owner) => {
-    test("tells users apart by their headers, and replays no cookie", async () => {
-      const app = appWith(paid, { owner });
-      await pay(app, { authorization: "ada" });
-      expect([(await pay(app, { authorization: "ada" })).headers.has("set-cookie"), runs]).toEqual([false, 1]);
-      expect((await pay(app, { authorization: "ada", cookie: "bob" })).status).toBe(422);
-      expect([(await pay(app, { authorization: "bob" })).headers.has("idempotent-replayed"), runs]).toEqual([false, 2]);
-    });
-
-    test("neither leaks nor reruns the shared record of an earlier release", async () => {
-      const record = { by: "1", request: await digest(["POST", "/"]), response: { status: 201, headers: [], body: "" } };
-      await store.run(client.q.kv.put(`idempotent/${await digest([owner(undefined as never), "k"])}`, JSON.stringify(record)));
-      expect([(await pay(appWith(paid, { owner }), { authorization: "bob" })).status, runs]).toEqual([410, 0]);
-    });
-  });
-
-  test("awaits the owner, and lets no header stand in for one", async () => {
-    const app = appWith(paid, { owner: async (c) => c.req.header("x-name") });
-    for (const headers of [{ "x-name": "ada" }, { "x-name": "bob" }, { authorization: "ada" }]) await pay(app, headers);
-    expect([(await pay(app, { "x-name": "ada" })).headers.has("set-cookie"), runs]).toEqual([true, 3]);
-  });
-
-  test("stores and replays cookies only with an owner", async () => {
-    expect((await pay(appWith())).headers.has("set-cookie")).toBe(true);
-    expect((await pay(appWith())).headers.has("set-cookie")).toBe(false);
-    expect(JSON.stringify(store.keys())).not.toContain("secret");
-    const owned = appWith(paid, { owner: () => "ada" });
-    await pay(owned, { cookie: "seen=1" });
-    expect([(await pay(owned, { cookie: "seen=2" })).headers.get("set-cookie"), runs]).toEqual(["session=secret", 2]);
+  ])("refuses a request with a key if the owner is %s", async (_, owner) => {
+    const app = appWith(paid, { owner, onError: "allow" });
+    const reply = await pay(app, { authorization: "Bearer old" });
+    expect([reply.status, await reply.text(), runs]).toEqual([401, expect.stringContaining("Mount the sign-in before"), 0]);
+    expect((await store.run(send(app, { method: "POST" }))).status).toBe(201);
   });
 
   test.each([
-    ["", {}, {}, 410, null],
-    ["", { cookie: "session=bob" }, {}, 410, null],
-    ["Basic shared", { authorization: "Basic shared", cookie: "session=bob" }, {}, 410, null],
-    ["Bearer ada", { authorization: "Bearer ada" }, {}, 201, null],
-    ["ada", { cookie: "session=ada" }, { owner: () => "ada" }, 201, "session=ada"],
-  ])(
-    "neither leaks nor reruns a record of an earlier release for %j, requested with %j",
-    async (owner, headers, options, status, cookie) => {
-      const response = { status: 201, headers: [["set-cookie", "session=ada"]], body: btoa("paid") };
-      const record = { by: "1.2.3", request: await digest(["POST", "/"]), response };
-      await store.run(client.q.kv.put(`idempotent/${await digest([owner, "k"])}`, JSON.stringify(record)));
-      const reply = await pay(appWith(paid, options), headers);
-      expect([reply.status, reply.headers.get("set-cookie"), runs]).toEqual([status, cookie, 0]);
-    },
-  );
+    ["https://a.shop.test", "https://b.shop.test", {}, 422],
+    ["https://a.shop.test", "http://10.0.0.2:3000", { "x-forwarded-host": "b.shop.test" }, 422],
+    ["https://a.shop.test", "http://pod-2:3000", { "x-forwarded-host": "A.shop.test:443, proxy" }, 201],
+    ["https://a.shop.test", "http://a.shop.test:3001", {}, 201],
+    ["http://10.0.0.1:3000", "http://10.0.0.2:3000", {}, 201],
+    ["http://[fd00::1]:3000", "http://localhost:3000", {}, 201],
+  ])("answers a request to %s that is repeated at %s with %j with %i", async (first, second, headers, status) => {
+    const app = appWith();
+    const payAt = (url: string, more = {}) => store.run(app.request(url, { method: "POST", headers: { "idempotency-key": "k", ...more } }));
+    await payAt(first);
+    expect([(await payAt(second, headers)).status, runs]).toEqual([status, 1]);
+  });
+
+  test("replays a record of an earlier release, which has no host", async () => {
+    const response = { status: 201, headers: [["set-cookie", "session=ada"]], body: btoa("paid") };
+    const record = { by: "1.2.3", request: await digest(["POST", "/"]), response };
+    await store.run(client.q.kv.put(`idempotent/${await digest(["ada", "k"])}`, JSON.stringify(record)));
+    const reply = await pay(appWith(), { "x-forwarded-host": "shop.test" });
+    expect([reply.status, reply.headers.get("set-cookie"), runs]).toEqual([201, "session=ada", 0]);
+  });
 
   test.each([200, 202, 204, 303])("does not rerun after %i with Retry-After", async (status) => {
     const app = appWith(() => new Response(null, { status, headers: { "retry-after": "5" } }));
@@ -189,7 +171,7 @@ describe("idempotent", () => {
   });
 
   test("completes a stream under the lock of exclusive after its client has left", async () => {
-    const app = new Hono().post("/", exclusive(client.q, "one"), idempotent(client.q), slowStream);
+    const app = new Hono().post("/", exclusive(client.q, "one"), idempotent(client.q, { owner: () => "ada" }), slowStream);
     const canceled = (await pay(app)).body!.cancel();
     expect(await (await pay(app)).text()).toBe("begun, done");
     await canceled;
@@ -256,7 +238,7 @@ test("fromContext works with bindings but no execution context", async () => {
   const app = new Hono().use(
     config(fromContext, "web", {}, options),
     exclusive(fromContext, "one", options),
-    idempotent(fromContext, options),
+    idempotent(fromContext, { ...options, owner: () => "ada" }),
   );
   app.post("/", (c) => c.text("done"));
   const reply = await app.request("/", { method: "POST", headers: { "idempotency-key": "k" } }, { QUORATE_URL: "http://store.test" });
@@ -315,7 +297,7 @@ describe("config", () => {
 });
 
 test.each<[string, (q: Client) => MiddlewareHandler]>([
-  ["idempotent", (q) => idempotent(q)],
+  ["idempotent", (q) => idempotent(q, { owner: () => "ada" })],
   ["exclusive", (q) => exclusive(q, "one")],
   ["config", (q) => config(q, "web", {}, { onError: "deny" })],
 ])("%s fails over from an unresponsive member within its default timeout", async (_, middleware) => {

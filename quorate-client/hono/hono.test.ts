@@ -29,9 +29,11 @@ describe("idempotent", () => {
   let runs: string[];
   beforeEach(() => (runs = []));
 
-  function appWith(options?: IdempotentOptions, work: () => Promise<void> = async () => {}): Hono {
+  const owner: IdempotentOptions["owner"] = (c) => c.req.header("x-user") ?? "ada";
+
+  function appWith(options?: Partial<IdempotentOptions>, work: () => Promise<void> = async () => {}): Hono {
     const app = new Hono();
-    app.post("/pay", idempotent(client.q, options), async (c) => {
+    app.post("/pay", idempotent(client.q, { owner, ...options }), async (c) => {
       runs.push(await c.req.text());
       await work();
       return c.body(new Uint8Array([0, 200, 255]), 201, { "x-number": `${runs.length}` });
@@ -97,7 +99,7 @@ describe("idempotent", () => {
     const app = appWith();
     await store.run(pay(app, "a", "10"));
     expect((await store.run(pay(app, "a", "20"))).status).toBe(422);
-    expect((await store.run(pay(app, "a", "20", { authorization: "Bearer of-bob" }))).status).toBe(201);
+    expect((await store.run(pay(app, "a", "20", { "x-user": "bob" }))).status).toBe(201);
     expect(runs).toEqual(["10", "20"]);
   });
 
@@ -106,14 +108,14 @@ describe("idempotent", () => {
     await store.run(pay(app, "a"));
     await store.run(pay(app, "a"));
     expect(runs).toHaveLength(2);
-    const large = new Hono().post("/pay", idempotent(client.q), (c) => c.text("x".repeat(1_000_001)));
+    const large = new Hono().post("/pay", idempotent(client.q, { owner }), (c) => c.text("x".repeat(1_000_001)));
     expect((await store.run(pay(large, "b"))).status).toBe(200);
     expect((await store.run(pay(large, "b"))).status).toBe(410);
   });
 
   test("reruns a request whose response had Retry-After", async () => {
     const answers = [new Response("", { status: 503, headers: { "retry-after": "1" } }), new Response("", { status: 500 })];
-    const app = new Hono().post("/pay", idempotent(client.q), () => answers.shift()!);
+    const app = new Hono().post("/pay", idempotent(client.q, { owner }), () => answers.shift()!);
     const replies = [await store.run(pay(app, "a")), await store.run(pay(app, "a")), await store.run(pay(app, "a"))];
     expect(replies.map(({ status }) => status)).toEqual([503, 500, 500]);
   });
@@ -123,7 +125,7 @@ describe("idempotent", () => {
     ["may have had one says so, and does not run it again", "timeout", [500, 1], "may or may not have been carried out"],
   ] as const)("a retry after a 503 from a write that %s", async (_, reason, expected, message) => {
     const app = new Hono().onError((_error, c) => c.body(null, 503));
-    app.post("/pay", idempotent(client.q), (c) => {
+    app.post("/pay", idempotent(client.q, { owner }), (c) => {
       if (runs.push("") === 1) throw new QuorateError("unavailable", reason, "the store is away");
       return c.text("ok", 201);
     });
@@ -161,7 +163,7 @@ describe("idempotent", () => {
   });
 
   test("leaves the body to a handler that reads the raw request, and takes it from middleware that has read it", async () => {
-    const raw = new Hono().post("/pay", idempotent(client.q), async (c) => c.text(await c.req.raw.text()));
+    const raw = new Hono().post("/pay", idempotent(client.q, { owner }), async (c) => c.text(await c.req.raw.text()));
     expect(await (await store.run(pay(raw, "a"))).text()).toBe("10");
     const read = new Hono().use((c, next) => c.req.text().then(next)).route("/", appWith());
     expect([(await store.run(pay(read, "b"))).status, (await store.run(pay(read, "b", "20"))).status]).toEqual([201, 422]);
@@ -180,7 +182,7 @@ describe("idempotent", () => {
 
   test("forwards a stream while it is written, and stores it at its end", async () => {
     const { opened, open } = gate();
-    const app = new Hono().post("/pay", idempotent(client.q), (c) =>
+    const app = new Hono().post("/pay", idempotent(client.q, { owner }), (c) =>
       stream(c, async (out) => {
         await out.write("begun, ");
         await opened;
@@ -208,7 +210,7 @@ describe("idempotent", () => {
     ["when it is too large to be kept", ".".repeat(200_000), 410],
   ])("ends an endless stream whose client has left %s", async (_, chunk, status) => {
     let isOver = false;
-    const app = new Hono().post("/pay", idempotent(client.q), (c) =>
+    const app = new Hono().post("/pay", idempotent(client.q, { owner }), (c) =>
       stream(c, async (out) => {
         while (!out.aborted) await Promise.all([out.write(chunk), client.q.host.sleep(1_000)]);
         isOver = true;

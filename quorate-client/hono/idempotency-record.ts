@@ -13,8 +13,8 @@ import { type SharedLease, withSharedLease } from "../../core/recipes/session/sh
 export interface Fingerprint {
   /** Digest of the method, path, query and body. */
   readonly request: string;
-  /** Digest of the headers that may identify the user. Absent with the option `owner`, and in records from before 0.3. */
-  readonly credentials?: string | undefined;
+  /** The host name of the request. Absent if it was sent to an address, and in records from before 0.11. */
+  readonly host?: string | undefined;
 }
 
 export interface StoredResponse {

@@ -3,19 +3,16 @@
  *
  * Before the handler runs, the request claims its key in the store. The response then replaces the claim. If the instance dies in between,
  * the claim expires.
- *
- * Without `owner`, other cookies may mean another user, or the same user after a cookie has changed. Replaying would be wrong for the first
- * and running again for the second, so such a request is rejected.
  */
 import type { Context, MiddlewareHandler } from "hono";
 import type { Duration } from "../../client/client.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
+import { errBadField } from "../../core/errors.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
 import { mayHaveSucceeded } from "../../core/recipes/retry.ts";
 import { ONE_DAY_LEASE, sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
-import { credentialsIn } from "./credentials.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
 import {
   type ClientSource,
@@ -33,6 +30,11 @@ import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of the `idempotent` middleware. */
 export interface IdempotentOptions extends ReachOptions {
+  /**
+   * Returns who sends the request, such as a user ID, which must stay the same when a token or cookie changes. Each owner has separate keys.
+   * If it returns nobody, a request with a key is refused with the status 401.
+   */
+  owner: (c: Context) => string | undefined | Promise<string | undefined>;
   /** Minimum retention of stored responses. Default 1 day. */
   retention?: Duration | undefined;
   /** @deprecated Use `retention`. */
@@ -44,11 +46,6 @@ export interface IdempotentOptions extends ReachOptions {
   ttl?: Duration | undefined;
   /** Whether requests without an `Idempotency-Key` are refused with the status 400. Default: they run as if there were no middleware. */
   required?: boolean | undefined;
-  /**
-   * Returns the owner of the key, such as a user ID. Only the owner gets the stored response. For requests without an owner, keys are scoped to
-   * the `Authorization` header, a retry with other cookies or credentials is rejected with 422, and `Set-Cookie` is not replayed.
-   */
-  owner?: ((c: Context) => string | undefined | Promise<string | undefined>) | undefined;
   /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except 503 and errors with `Retry-After`. */
   shouldStore?: ((response: Response) => boolean | Promise<boolean>) | undefined;
   /** @deprecated Use `shouldStore`. */
@@ -72,6 +69,13 @@ const UNKNOWN_OUTCOME: StoredResponse = {
 
 const OPTIONS = [...REACH_OPTIONS, "retention", "keep", "ttl", "required", "owner", "shouldStore", "keeps", "prefix"] as const;
 
+const OWNER_MISSING =
+  "idempotent needs the option owner to tell a retry from another user's request: pass owner: (c) => c.var.user.id, " +
+  'or owner: () => "everyone" if the route has no users';
+
+/** An IP address or `localhost`, as a URL spells it. */
+const MACHINE_ADDRESS = /^(\[.*|[\d.]+|localhost)$/;
+
 /** What a missing user, or a missing `await`, leaves in a template. */
 const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
 
@@ -79,9 +83,11 @@ const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
  * Creates middleware that runs each request with an `Idempotency-Key` header once, and replays the stored response to retries. It responds
  * with 409 while the first request is in progress, with 422 if the key was used for a different request, and with 410 if the response
  * cannot be replayed.
+ * @throws QuorateError `badField` without `owner`
  */
-export function idempotent(client: ClientSource, options: IdempotentOptions = {}): MiddlewareHandler {
+export function idempotent(client: ClientSource, options: IdempotentOptions): MiddlewareHandler {
   warnUnknown({ warn: warnOnce }, "idempotent", options, OPTIONS);
+  if (typeof options?.owner !== "function") throw errBadField("owner", OWNER_MISSING);
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
   const retentionMs =
     retention === undefined ? parseDurationOption(options.keep ?? "1d", "keep") : parseDurationOption(retention, "retention");
@@ -94,21 +100,11 @@ export function idempotent(client: ClientSource, options: IdempotentOptions = {}
       if (required) throw httpError(400, "this request needs the header Idempotency-Key");
       return next();
     }
+    const key = prefix + (await digest([await ownerOf(c, owner), idempotencyKey]));
     const q = await clientFor(client, c);
     const { pathname, search } = new URL(c.req.url);
-    const request = await digest([c.req.method, pathname + search], await bodyOf(c));
-    const { isOwned, scope, sharedScope } = await scopeOf(c, owner);
-    // Anonymous visitors look alike, and must not be given the same session.
-    const isReplayed = ([name]: readonly [string, string]): boolean => isOwned || name !== "set-cookie";
-    const fingerprint = { request, credentials: isOwned ? undefined : await digest(credentialsIn(c.req.raw.headers)) };
-    const keyIn = async (parts: readonly unknown[]): Promise<string> => prefix + (await digest([...parts, idempotencyKey]));
-    if (sharedScope !== undefined) {
-      const sharedKey = await keyIn(sharedScope);
-      const shared = await callStore(q, options, (signal) => q.kv.get(sharedKey, { signal }));
-      if (shared === undefined) return next();
-      if (shared !== null && (JSON.parse(shared.value) as Stored).request === request) throw errUnknownUser();
-    }
-    const record = new IdempotencyRecord(q, await keyIn(scope), leases, fingerprint);
+    const fingerprint = { request: await digest([c.req.method, pathname + search], await bodyOf(c)), host: siteOf(c) };
+    const record = new IdempotencyRecord(q, key, leases, fingerprint);
     const claim = (signal: AbortSignal): Promise<Stored> =>
       record.claim(signal).catch(async (error: unknown) => {
         await cleanUp(q, record.release()); // the claim may have been written anyway, and would block the user's retry
@@ -116,10 +112,7 @@ export function idempotent(client: ClientSource, options: IdempotentOptions = {}
       });
     const first = await callStore(q, options, claim, { cleansUp: true });
     if (first === undefined) return next();
-    if (!record.isOwn(first)) {
-      const response = responseFor(c, first, fingerprint);
-      return replay({ ...response, headers: response.headers.filter(isReplayed) });
-    }
+    if (!record.isOwn(first)) return replay(responseFor(first, fingerprint));
     q.host.background(record.keepAlive());
     const saveMs = q.host.carriesOn ? storeTimeoutMs(options) : timeoutOption(options, SAVE_MS);
     try {
@@ -131,28 +124,16 @@ export function idempotent(client: ClientSource, options: IdempotentOptions = {}
       record.abandon();
       throw error;
     }
-    const head = { status: c.res.status, headers: [...c.res.headers].filter(isReplayed) };
+    const head = { status: c.res.status, headers: [...c.res.headers] };
     await recordResponse(c, q, (body) => atMost(q, saveMs, record.save({ ...head, body })));
   };
 }
 
-/** What separates the keys of one user from those of others. */
-interface KeyScope {
-  readonly isOwned: boolean;
-  readonly scope: readonly unknown[];
-  /** Where releases before 0.7 stored this request, if all users shared that place. Such a request is neither replayed nor run again. */
-  readonly sharedScope?: readonly unknown[];
-}
-
-async function scopeOf(c: Context, owner: IdempotentOptions["owner"]): Promise<KeyScope> {
-  if (!owner) return { isOwned: false, scope: [authorization(c)] };
-  const returned = owner(c);
-  const id = await returned;
-  if (namesUser(JSON.parse(JSON.stringify([id]))))
-    return { isOwned: true, scope: [id], ...(id !== returned && { sharedScope: [returned] }) };
-  warnOnce("idempotent: owner returned no user, so users are told apart by their headers. Mount the sign-in before this middleware");
-  // The extra part keeps a header from naming the ID of a user.
-  return { isOwned: false, scope: [null, authorization(c)], sharedScope: [returned] };
+/** @throws HTTPException if there is none. Headers cannot stand in for an owner, because a retry may have a new token */
+async function ownerOf(c: Context, owner: IdempotentOptions["owner"]): Promise<unknown> {
+  const id = await owner(c);
+  if (namesUser(JSON.parse(JSON.stringify([id])))) return id;
+  throw httpError(401, "an Idempotency-Key needs a user, but the option owner returned none. Mount the sign-in before idempotent");
 }
 
 /** Whether every part of an owner has a value. JavaScript callers also return lists and objects. @param json as it goes into the key */
@@ -162,8 +143,12 @@ function namesUser(json: unknown): boolean {
   return typeof json === "number" || (parts.length > 0 && parts.every(namesUser));
 }
 
-const errUnknownUser = (): Error =>
-  httpError(410, "a request with this Idempotency-Key was carried out, but its response may belong to another user");
+/** The host name that the caller has asked for. An address or a port only selects an instance, and a retry may reach another one. */
+function siteOf({ req }: Context): string | undefined {
+  const host = req.header("x-forwarded-host")?.split(",")[0] ?? new URL(req.url).host;
+  const name = host.trim().toLowerCase().replace(/:\d+$/, "");
+  return MACHINE_ADDRESS.test(name) ? undefined : name;
+}
 
 /** The body of a request, which the handler can still read. A form lacks its boundary, because clients choose a new one each time. */
 async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
@@ -174,18 +159,15 @@ async function bodyOf({ req }: Context): Promise<Uint8Array<ArrayBuffer>> {
   return toUint8Array(text.replaceAll(/^--[^\r]+/.exec(text)?.[0] ?? "", "") as Bytes);
 }
 
-/** Returns the stored response for a retry. @throws HTTPException if there is none, or it may belong to another request or user */
-function responseFor(c: Context, stored: Stored, { request, credentials }: Fingerprint): StoredResponse {
-  if (stored.credentials !== undefined && credentials !== undefined && stored.credentials !== credentials) {
-    throw httpError(422, "this Idempotency-Key was used with different cookies or credentials");
+/** Returns the stored response for a retry. @throws HTTPException if there is none, or it belongs to another request */
+function responseFor(stored: Stored, { request, host }: Fingerprint): StoredResponse {
+  if (stored.host !== undefined && host !== undefined && stored.host !== host) {
+    throw httpError(422, "this Idempotency-Key was used at another host. A proxy must pass the caller's host in Host or X-Forwarded-Host");
   }
   if (stored.request !== request) throw httpError(422, "this Idempotency-Key was used for a different request");
   if (stored.response === undefined) {
     throw httpError(409, "the first request with this Idempotency-Key is still in progress, or has ended without a known outcome");
   }
-  // A record from before 0.3 identifies its user only by the `Authorization` header, which is part of its key.
-  const isLegacy = stored.credentials === undefined && credentials !== undefined;
-  if (isLegacy && (authorization(c) === "" || credentialsIn(c.req.raw.headers).length > 0)) throw errUnknownUser();
   return stored.response;
 }
 
@@ -207,8 +189,4 @@ function isFinal({ status, headers }: Response): boolean {
 function hasUnknownOutcome({ res, error }: Context): boolean {
   const isOutage = res.status === 503 && !res.headers.has("retry-after");
   return isOutage && mayHaveSucceeded(error);
-}
-
-function authorization(c: Context): string {
-  return c.req.header("authorization") ?? "";
 }

@@ -57,8 +57,8 @@ const KEEPING: Readonly<Record<string, Use>> = {
   },
   "Key of the `idempotent` middleware": {
     call: async (q, id) => {
-      const app = new Hono().post("/", idempotent(q), (c) => c.body(null, 204));
-      expect((await app.request("/", { method: "POST", headers: { "idempotency-key": id } })).status).toBe(204);
+      const app = new Hono().post("/", idempotent(q, { owner: () => "ada" }), (c) => c.body(null, 204));
+      expect((await app.request("https://api.shop.example/", { method: "POST", headers: { "idempotency-key": id } })).status).toBe(204);
     },
   },
   "Message in a queue": { call: (q, id) => q.queue(id).put(""), remove: purge },

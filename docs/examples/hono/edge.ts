@@ -8,7 +8,7 @@ const Settings = z.object({ open: z.boolean().default(true) });
 const app = new Hono().use(config(fromContext, "theatre", Settings, { maxAge: "1s" })).post(
   "/seats/:seat",
   exclusive(fromContext, (c) => `seat ${c.req.param("seat")}`),
-  idempotent(fromContext),
+  idempotent(fromContext, { owner: () => "everyone" }), // guests do not sign in
   async (c) => {
     if (!c.var.config.open) return c.text("the box office is closed\n", 403);
     const seats = fromContext(c).keys("seats/");

@@ -70,7 +70,7 @@ test("middleware awaits its client, the name of the lock, and shouldStore", asyn
   const keys: string[] = [];
   const app = new Hono().post(
     "/",
-    idempotent(client, { shouldStore: async ({ ok }) => ok }),
+    idempotent(client, { owner: () => "ada", shouldStore: async ({ ok }) => ok }),
     exclusive(client, async () => "orders"),
     (c) => {
       keys.push(c.var.hold.key);

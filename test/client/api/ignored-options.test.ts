@@ -45,7 +45,7 @@ test.each<[string, string, (options: object) => unknown]>([
   ["consume", "batch", (options) => q.queue("c").consume(async () => {}, { ...options, signal: AbortSignal.abort() })],
   ["drain", "max", (options) => q.queue("c").drain(String, options)],
   ["exclusive", "owner", (options) => exclusive(q, "a", options)],
-  ["idempotent", "header", (options) => idempotent(q, options)],
+  ["idempotent", "header", (options) => idempotent(q, { ...options, owner: () => "ada" })],
   ["counter", "min", (options) => (q as unknown as { counter(name: string, more: object): unknown }).counter("a", options)],
   ["job", "overlap", (options) => job(options, String)],
 ])("%s warns once that it ignores %s", async (_, option, call) => {
