@@ -7,13 +7,16 @@ import { setTimeout as pause } from "node:timers/promises";
 import { AwsV4Signer } from "aws4fetch";
 import { QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
-import { causeOf, describeRefusal, readLimitedText } from "./aws-responses.ts";
+import { causeOf, describeRefusal, elementsIn, readLimitedText } from "./aws-responses.ts";
 import { type Credentials, findCredentials } from "./s3-credentials.ts";
 
 /** Time for sending a request, and for each chunk of a response. A part of 8 MiB needs 0.6 Mbit/s. */
 const IDLE_MS = 120_000;
 /** Pauses before a request is repeated after a lost connection or an error of the service. */
 const RETRY_MS: readonly number[] = [200, 1_000, 3_000];
+/** Statuses below 500 that ask for a repetition. Amazon reports a stalled upload with 400 and the code `RequestTimeout` instead. */
+const TEMPORARY_STATUSES: readonly number[] = [408, 429];
+const TEMPORARY_CODES: readonly string[] = ["RequestTimeout", "IncompleteBody", "OperationAborted"];
 
 export interface S3Options {
   readonly bucket: string;
@@ -31,6 +34,8 @@ export interface S3Request {
   readonly key: string;
   readonly query?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array<ArrayBuffer>;
+  /** The root element of the response. One that lacks its end was cut short, so the request is repeated. */
+  readonly result?: string;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -66,28 +71,34 @@ export class S3Client {
   }
 
   /** Sends a request whose response is short. @throws QuorateError `notFound` or `unavailable` */
-  async call(request: S3Request): Promise<{ readonly headers: Headers; readonly text: string }> {
-    const { headers, chunks } = await this.#send(request);
-    const text = await readLimitedText(chunks);
-    // The completion of a multipart upload can fail after the status 200 has been sent.
-    if (text.includes("<Error>")) throw this.#refusal(request, 200, text);
-    return { headers, text };
+  call(request: S3Request): Promise<{ readonly headers: Headers; readonly text: string }> {
+    return this.#send(request, async ({ status, headers, chunks }) => {
+      const text = await readLimitedText(chunks);
+      // The completion of a multipart upload sends the status 200 first, then whitespace, and only then its result or an error.
+      if (text.includes("<Error>")) throw this.#refusal(request, status, text);
+      if (request.result !== undefined && !text.includes(`</${request.result}>`))
+        throw this.#failure(request, "the response is incomplete");
+      return { headers, text };
+    });
   }
 
   /** Reads an object. @throws QuorateError `notFound` or `unavailable` */
   async *download(key: string, signal: AbortSignal | undefined): AsyncIterable<Uint8Array> {
-    yield* (await this.#send({ method: "GET", key, signal })).chunks;
+    yield* await this.#send({ method: "GET", key, signal }, async ({ chunks }) => chunks);
   }
 
-  async #send(request: S3Request): Promise<Reply> {
+  /** @param read gets a response with a successful status. If it throws, the request is repeated */
+  async #send<T>(request: S3Request, read: (reply: Reply) => Promise<T>): Promise<T> {
     for (let attempt = 0; ; attempt++) {
       let isTemporary = true;
       try {
         const reply = await this.#sendOnce(request);
-        if (reply.status < 300) return reply;
-        isTemporary = reply.status >= 500 || reply.status === 429;
-        if (reply.status === 400 || reply.status === 403) this.#credentials.invalidate?.();
-        throw this.#refusal(request, reply.status, await readLimitedText(reply.chunks));
+        const { status } = reply;
+        if (status < 300) return await read(reply);
+        const text = await readLimitedText(reply.chunks);
+        isTemporary = status >= 500 || TEMPORARY_STATUSES.includes(status) || TEMPORARY_CODES.includes(elementsIn(text, "Code")[0] ?? "");
+        if (!isTemporary && (status === 400 || status === 403)) this.#credentials.invalidate?.();
+        throw this.#refusal(request, status, text);
       } catch (error) {
         const delayMs = this.#retryMs[attempt];
         if (!isTemporary || delayMs === undefined || request.signal?.aborted === true) throw error;

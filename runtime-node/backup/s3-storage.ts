@@ -63,13 +63,24 @@ export class S3Storage implements BackupStorage {
         const tag = (headers.get("etag") ?? "").replaceAll("&", "&amp;").replaceAll("<", "&lt;");
         parts.push(`<Part><PartNumber>${partNumber}</PartNumber><ETag>${tag}</ETag></Part>`);
       }
-      const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
-      await client.call({ method: "POST", key, query: { uploadId: uploadId! }, body, signal });
+      await this.#complete(name, uploadId!, parts, signal);
     } catch (error) {
       // Parts are billed until the upload is cancelled. If that fails too, the first error is the one to report.
       if (uploadId !== undefined)
         await client.call({ method: "DELETE", key, query: { uploadId }, signal: AbortSignal.timeout(CANCEL_MS) }).catch(() => undefined);
       throw error;
+    }
+  }
+
+  async #complete(name: string, uploadId: string, parts: readonly string[], signal: AbortSignal | undefined): Promise<void> {
+    const body = Buffer.from(`<CompleteMultipartUpload>${parts.join("")}</CompleteMultipartUpload>`);
+    const result = "CompleteMultipartUploadResult";
+    try {
+      await this.#client.call({ method: "POST", key: this.#prefix + name, query: { uploadId }, body, result, signal });
+    } catch (error) {
+      // If the response to a successful attempt was lost, the repetition finds no upload.
+      const isForgotten = isQuorateError(error) && error.reason === "notFound";
+      if (!isForgotten || !(await this.list(signal)).some((file) => file.name === name)) throw error;
     }
   }
 

@@ -98,6 +98,34 @@ describe.skipIf(!isInstalled("rclone"))("with rclone serve s3 (skipped if rclone
     expect([seen.at(-1), await storage.list()]).toEqual(["DELETE uploadId", []]);
   });
 
+  test.each([
+    ["PUT partNumber uploadId", 400, "<Error><Code>RequestTimeout</Code></Error>"],
+    ["PUT partNumber uploadId", 408, ""],
+    ["POST uploadId", 200, "  <Error><Code>InternalError</Code></Error>"],
+    ["POST uploadId", 200, "  "],
+    ["POST uploadId", 200, undefined],
+  ])("only %s is repeated after status %i with the body %j", async (failing, status, body) => {
+    intercept = (call, response) => {
+      if (call !== failing || seen.indexOf(call) < seen.length - 1) return false;
+      if (body === undefined) response.writeHead(status).write(" ", () => response.destroy());
+      else response.writeHead(status).end(body);
+      return true;
+    };
+    await storageAt("s3://backups/repeated").write("file", Readable.from([Buffer.alloc(PART_BYTES + 1)]));
+    const needed = ["POST uploads", "PUT partNumber uploadId", "PUT partNumber uploadId", "POST uploadId"];
+    expect(seen).toEqual(needed.toSpliced(needed.indexOf(failing), 0, failing));
+    expect(readFileSync(join(s3.folder, "repeated", "file")).length).toBe(PART_BYTES + 1);
+  });
+
+  test("an upload that the service no longer knows has succeeded if its file is there, as after a lost response", async () => {
+    const storage = storageAt("s3://backups/completed");
+    await storage.write("there", Readable.from([Buffer.alloc(PART_BYTES + 1)]));
+    intercept = (call, response) =>
+      call === "POST uploadId" && Boolean(response.writeHead(404).end("<Error><Code>NoSuchUpload</Code></Error>"));
+    await storage.write("there", Readable.from([Buffer.alloc(PART_BYTES + 1)]));
+    await expect(storage.write("absent", Readable.from([Buffer.alloc(PART_BYTES + 1)]))).rejects.toThrow("NoSuchUpload");
+  });
+
   test("a list has all of its pages", async () => {
     for (let n = 0; n < 1_005; n++) writeFileSync(join(s3.folder, "many", `file-${n}`), "");
     expect([new Set((await storageAt("s3://backups/many").list()).map(({ name }) => name)).size, seen.length]).toEqual([1_005, 2]);
