@@ -12,7 +12,7 @@
  *
  * `quorate/client` reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
  */
-import { type Duration, milliseconds } from "../core/recipes/durations.ts";
+import { type Duration, milliseconds, receivedMs } from "../core/recipes/durations.ts";
 import { sendOnce } from "./transport/send-once.ts";
 import { storeUrl } from "./transport/store-url.ts";
 import { uncached } from "./transport/uncached.ts";
@@ -261,7 +261,7 @@ class EdgeReplica {
     { key, at, headers, known, wait }: { key: string; at: string; headers: Headers; known: string; wait: string },
     context: EdgeContext | undefined,
   ): Promise<Response> {
-    const waitMs = Math.min(milliseconds(wait, "wait"), WAIT_MS_MAX);
+    const waitMs = Math.min(receivedMs(wait, "wait"), WAIT_MS_MAX);
     const endMs = this.#now() + waitMs;
     for (;;) {
       const leftMs = Math.min(waitMs, endMs - this.#now());
@@ -353,7 +353,7 @@ function isRead({ method, headers }: Request, url: URL): boolean {
 
 function isDuration(text: string): boolean {
   try {
-    return milliseconds(text, "wait") >= 0;
+    return receivedMs(text, "wait") >= 0;
   } catch {
     return false; // the store reports the error
   }

@@ -5,7 +5,7 @@
 import type { Bytes } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
-import type { Duration } from "../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import type { FollowOptions } from "../core/recipes/follow.ts";
 import type { StaleOptions } from "../core/recipes/watch-supervisor.ts";
 import { closeBarrier, waitAtBarrier } from "./locks/barrier.ts";
@@ -69,7 +69,7 @@ import { type Task, taskOf } from "./queues/task.ts";
 import { Topic } from "./queues/topic.ts";
 import { type Data, dataOf } from "./keys/txn.ts";
 import { type Codec, type StandardSchema, json, text } from "./keys/values.ts";
-import { parseDurationOption, warnIgnored } from "./warnings.ts";
+import { warnIgnored } from "./warnings.ts";
 import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 import { CallOrder } from "./operations/call-order.ts";
 
@@ -90,7 +90,7 @@ export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "
 
 /** @internal Fills in the defaults of a schedule. */
 export function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
-  return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : parseDurationOption(every, "every") };
+  return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : milliseconds(every, "every") };
 }
 
 /** A client that has every recipe as a method. */

@@ -7,9 +7,9 @@ import * as local from "../operations/recipes-here.ts";
 import { sendDelete } from "../operations/deletion.ts";
 import { runOperation } from "../operations/operation.ts";
 import { sendRead } from "../wire/calls.ts";
-import { formatDuration } from "../warnings.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
+import { withUnit } from "../../core/recipes/durations.ts";
 
 /** Reads what is left of a subject's rate limit, without taking from it. @throws QuorateError `conflict` if there is no rule; `badField` */
 export function limitState(context: RecipeContext, name: string, subject: string, options: LimitStateOptions = {}): Promise<LimitState> {
@@ -17,7 +17,7 @@ export function limitState(context: RecipeContext, name: string, subject: string
   refuseUnknownInRule(options.rule);
   return runOperation("limitState", local.limitState, [context, name, subject, options], (store) => {
     const rate = options.rule && rateOf(options.rule);
-    const query = rate && { limit: rate.limit, per: formatDuration(rate.perMs, "per"), burst: rate.burst };
+    const query = rate && { limit: rate.limit, per: withUnit(rate.perMs), burst: rate.burst };
     return sendRead<LimitState>(store, subjectPath(name, subject), "remaining", options, query);
   });
 }

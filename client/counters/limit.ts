@@ -11,8 +11,8 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
-import { formatDuration, parseDurationOption } from "../warnings.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
 
 /** `until` limits retries, so a call whose deadline has already passed still gets this long. */
 const LAST_ATTEMPT_MS = 1_000;
@@ -34,7 +34,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     checkCount(n, "n");
     checkCount(reserve, "reserve");
     if (rule !== undefined) rateOf(rule);
-    const given = rule && { limit: rule.limit, per: formatDuration(parseDurationOption(rule.per, "per"), "per"), burst: rule.burst };
+    const given = rule && { limit: rule.limit, per: withUnit(milliseconds(rule.per, "per")), burst: rule.burst };
     const path = `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%2E")}`;
     const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
       ...alwaysRetried(context.host, idempotencyKey),

@@ -1,7 +1,7 @@
 /** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
 import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Duration, timeoutOption } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
 import { checkCount, setLimit, refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
 import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
@@ -12,7 +12,6 @@ import { takeFromLimit } from "./limit.ts";
 import { limitState, resetSubject } from "./limit-subject.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { CallOrder } from "../operations/call-order.ts";
-import { parseDurationOption } from "../warnings.ts";
 
 /** Maximum number of subjects that are remembered in memory. */
 const SUBJECTS_MAX = 10_000;
@@ -78,7 +77,7 @@ export class Limiter {
     this.#options = options;
     if (options.reserve !== undefined) checkCount(options.reserve, "reserve");
     this.#rule = limit === undefined || per === undefined ? undefined : { limit, per, burst };
-    this.#forMs = parseDurationOption(options.for ?? "1s", "for");
+    this.#forMs = milliseconds(options.for ?? "1s", "for");
     this.#timeoutMs = timeoutOption(options, 1_000);
     this.#inFlight = new SharedRequests(context.host, this.#timeoutMs + OVERDUE_MARGIN_MS);
     if (this.#rule !== undefined) rateOf(this.#rule);

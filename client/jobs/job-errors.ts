@@ -1,8 +1,7 @@
 /** Errors with which a handler controls the retries of its message. */
 import { errBadField } from "../../core/errors.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import type { JobReport } from "../../core/recipes/push/job-protocol.ts";
-import { parseDurationOption } from "../warnings.ts";
 
 /** Thrown by the handler of a job, it makes the message a dead letter without further attempts. */
 export class PermanentError extends Error {
@@ -27,7 +26,7 @@ export class RetryAfterError extends Error {
   constructor(message: string, after: Duration | Date, options?: { cause?: unknown }) {
     super(message, options);
     if (after instanceof Date && Number.isNaN(after.getTime())) throw errBadField("after", "RetryAfterError got an invalid Date");
-    this.quorateRetry = after instanceof Date ? after : parseDurationOption(after, "delay");
+    this.quorateRetry = after instanceof Date ? after : milliseconds(after, "delay");
   }
 }
 

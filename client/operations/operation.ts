@@ -11,7 +11,7 @@ import { within } from "../../core/recipes/scope.ts";
 import type { WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type * as recipes from "./recipes-here.ts";
 import type { OperationStore } from "../wire/wire.ts";
-import { parseDurationOption } from "../warnings.ts";
+import { milliseconds } from "../../core/recipes/durations.ts";
 
 type LocalRecipes = typeof recipes;
 type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes[Name]>>;
@@ -68,7 +68,7 @@ export async function withWaitTimeout<O extends WaitOptions, T>(
   wait: (options: O) => Promise<T>,
   late = errAcquireTimeout,
 ): Promise<T> {
-  const ms = parseDurationOption(options.wait ?? 0, "wait");
+  const ms = milliseconds(options.wait ?? 0, "wait");
   if (!ms) return wait(options);
   return within(
     host,

@@ -7,14 +7,13 @@ import { decodeBase64 } from "../../core/bytes/base64.ts";
 import { type Bytes, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { timingSafeEqual } from "../../core/bytes/hmac.ts";
 import { QuorateError, errBadField } from "../../core/errors.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { acknowledgedBy } from "../../core/recipes/queues/queue-flight.ts";
 import type { TxnRequest } from "../../core/store/command.ts";
 import { platformHmac } from "./hmac.ts";
 import { type HeaderReader, type NodeRequest, requestBody, requestHeaders } from "./request-parts.ts";
 import type { Guard } from "../keys/txn.ts";
 import { type Codec, text } from "../keys/values.ts";
-import { parseDurationOption } from "../warnings.ts";
 
 const SECRET_PREFIX = "whsec_";
 /** The store sends two during a rotation. */
@@ -84,7 +83,7 @@ export async function verifyParts(
   { secret, tolerance = "5m", now = Date.now, codec = text }: VerifyOptions & CodecOption,
 ): Promise<PushedMessage<unknown>> {
   const keys = keysOf(secret);
-  const toleranceMs = parseDurationOption(tolerance, "tolerance");
+  const toleranceMs = milliseconds(tolerance, "tolerance");
   const webhookId = required(headers, "webhook-id");
   const timestamp = required(headers, "webhook-timestamp");
   const signatures = signaturesIn(required(headers, "webhook-signature"));

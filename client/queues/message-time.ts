@@ -1,7 +1,6 @@
 /** When a message is delivered. Every call that adds one understands the same options, so that none sends it early. */
 import { errBadField } from "../../core/errors.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
-import { parseDurationOption } from "../warnings.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 
 /** The options of `Queue.put`, and those of `enqueue`. */
 interface TimeOptions {
@@ -22,7 +21,7 @@ export function withMessageTime<O extends object>(options: O): Omit<O, keyof Tim
   if (delay instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
   return {
     ...others,
-    delayMs: delay === undefined ? delayMs : parseDurationOption(delay as Duration, "delay"),
+    delayMs: delay === undefined ? delayMs : milliseconds(delay as Duration, "delay"),
     atMs: parseTime(at) ?? atMs,
   };
 }

@@ -19,7 +19,8 @@ import { sendAcknowledgement } from "./queue-acks.ts";
 import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
-import { formatDuration, warnIgnored } from "../warnings.ts";
+import { warnIgnored } from "../warnings.ts";
+import { optionalMs, withUnit } from "../../core/recipes/durations.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
 const AWAKE_POLL_MS = 1_000;
@@ -52,7 +53,7 @@ export async function enqueue(
   const encoded = bodies.map(asBytes);
   return runOperation("enqueue", local.enqueue, [context, name, encoded, timed], async (store) => {
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
-    const path = pathWith(`${queuePath(name)}/batch`, { delay: formatDuration(delay, "delay"), at, priority, group, item });
+    const path = pathWith(`${queuePath(name)}/batch`, { delay: withUnit(delay), at, priority, group, item });
     return sendMessages(store, context.host, { queue: name, path, bodies: encoded, idempotencyKey, itemName: item, signal });
   });
 }
@@ -157,7 +158,7 @@ function whileEmpty(
     const watch = async (): Promise<void> => (hibernates(context) === true ? local.untilWorthIt(...args) : undefined);
     return withRetries(context, () => runOperation("untilWorthIt", local.untilWorthIt, args, watch), { signal: over, until });
   };
-  return within(host, [signal], wait, waitForMessages, () => {});
+  return within(host, [signal], optionalMs(wait, "wait"), waitForMessages, () => {});
 }
 
 type Taking = TakenMessages & { readonly afterMs: number };
@@ -170,7 +171,7 @@ function takeCall(
 ): Call<Taking> {
   const path = pathWith(`${queuePath(name)}/take`, {
     max,
-    visibility: formatDuration(visibility, "visibility"),
+    visibility: withUnit(visibility),
     consumer,
     ack: pop && "auto",
     wait: waitMs || undefined,
@@ -218,7 +219,7 @@ export function extendMessage(
   return runOperation("extendMessage", local.extendMessage, [context, name, receipt, visibilityMs, options], async (store) => {
     const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", {
       receipt,
-      visibility: formatDuration(visibilityMs, "visibility"),
+      visibility: withUnit(visibilityMs),
     });
     return (await store.call({ ...call, lane: "renew" }, options.signal)).receipt;
   });
@@ -229,13 +230,7 @@ export function rejectMessage(context: RecipeContext, name: string, receipt: str
   const { delayMs: delay, dead, reason, signal } = options;
   return runOperation("rejectMessage", local.rejectMessage, [context, name, receipt, options], (store) =>
     store.call(
-      callOf(
-        "POST",
-        `${queuePath(name)}/nack`,
-        undefined,
-        { receipt, delay: formatDuration(delay, "delay"), dead, reason },
-        { lane: "release" },
-      ),
+      callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay: withUnit(delay), dead, reason }, { lane: "release" }),
       signal,
     ),
   );

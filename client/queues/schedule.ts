@@ -7,7 +7,7 @@ import { runOperation, operationStore } from "../operations/operation.ts";
 import { callOf, requireField, unless } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { type Target, pushServer, sendCommand } from "../push/target.ts";
-import { formatDuration } from "../warnings.ts";
+import { withUnit } from "../../core/recipes/durations.ts";
 
 /**
  * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `tz` and the interval are.
@@ -29,7 +29,7 @@ export async function putSchedule(
       "PUT",
       schedulePath(name),
       "revision",
-      { every: formatDuration(every, "every"), cron, tz, queue, body, catchUp, overlap, target },
+      { every: withUnit(every), cron, tz, queue, body, catchUp, overlap, target },
       alwaysRetried(context.host),
     ),
     options.signal,

@@ -1,12 +1,11 @@
 /** Instances of services, which register, change and leave with one request each. See core/recipes/registry/services.ts. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { type ServiceInfo, checkService, servicePrefix } from "../../core/recipes/registry/services.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { warnAboutAddress } from "./address-warning.ts";
-import { parseDurationOption } from "../warnings.ts";
 
 const TTL = "30s";
 
@@ -47,7 +46,7 @@ export class ServiceRegistration {
    * ID does not make it fail, so it is safe in a signal handler.
    */
   async drain(drainFor: Duration, signal?: AbortSignal): Promise<void> {
-    const drainMs = parseDurationOption(drainFor, "drainFor");
+    const drainMs = milliseconds(drainFor, "drainFor");
     await this.#registration.updateBeforeLeaving((value) => ({ ...value, status: "draining" }));
     await this.#context.host.sleep(drainMs, signal);
     await this.leave();

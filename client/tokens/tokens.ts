@@ -1,6 +1,6 @@
 /** Scoped tokens. A token's holder can derive a narrower one without contacting the server. */
 import { errConnectionLost, errUnsupported, isQuorateError, isReason } from "../../core/errors.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { attenuate, readToken } from "../../core/tokens/scoped-token.ts";
 
@@ -8,7 +8,6 @@ import type { Fetch } from "../transport/http-store.ts";
 import { timeAt } from "../transport/store-clock.ts";
 import { uncached } from "../transport/uncached.ts";
 import { parseProblem } from "../wire/v1.ts";
-import { parseDurationOption } from "../warnings.ts";
 
 export { TOKEN_VERBS } from "../../core/tokens/scope.ts";
 export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../../core/tokens/scoped-token.ts";
@@ -36,7 +35,7 @@ function basePathOf(path: string): string {
 export async function presign(url: string, { token, method = "GET", ttl = "5m" }: PresignOptions): Promise<string> {
   const link = new URL(url);
   const basePath = basePathOf(link.pathname);
-  const exp = Math.floor((timeAt(link.origin + basePath) + parseDurationOption(ttl, "ttl")) / 1_000);
+  const exp = Math.floor((timeAt(link.origin + basePath) + milliseconds(ttl, "ttl")) / 1_000);
   const narrow = await attenuate(token, {
     act: { method: method.toUpperCase(), path: link.pathname.slice(basePath.length) + link.search },
     exp,

@@ -4,8 +4,8 @@
  */
 import { errBadField } from "../errors.ts";
 
-/** Milliseconds, or text such as `"250ms"`, `"15s"`, `"1m30s"`, `"1.5h"` or `"2d"`. */
-export type Duration = number | string;
+/** Text with a unit, such as `"250ms"`, `"15s"`, `"1m30s"`, `"1.5h"` or `"2d"`. Only zero needs none. */
+export type Duration = string | 0;
 
 /** Both letters for micro are in use: the sign U+00B5 and the Greek letter U+03BC. */
 const UNIT_MS = { ns: 1e-6, us: 1e-3, µs: 1e-3, μs: 1e-3, ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
@@ -52,10 +52,27 @@ export function milliseconds(duration: Duration, field: string): number {
   );
 }
 
-/** A duration that is out of range, for an error message. */
-export function shownDuration(duration: Duration): string {
-  const shown = JSON.stringify(duration);
-  return Number(duration) > 0 ? `${shown}, and a number without a unit means milliseconds` : shown;
+/** What to tell the author of a number without a unit. It follows the name of the field. */
+export function missingUnit(number: number): string {
+  return `needs a unit: write "${number}s" for seconds, or "${number}ms" for milliseconds`;
+}
+
+/** Like `milliseconds`, for an option that may be absent. */
+export function optionalMs(duration: Duration | undefined, field: string): number | undefined {
+  return duration === undefined ? undefined : milliseconds(duration, field);
+}
+
+/** Like `milliseconds`, for stored data and requests of the HTTP API, in which a number without a unit means milliseconds. */
+export function receivedMs(value: string | number, field: string): number {
+  const ms = typeof value === "number" ? value : parseDuration(String(value), "ms");
+  return milliseconds(ms === undefined ? String(value) : withUnit(ms), field);
+}
+
+/** Writes milliseconds as a duration. They are rounded, because clocks have fractions. */
+export function withUnit(ms: number): string;
+export function withUnit(ms: number | undefined): string | undefined;
+export function withUnit(ms: number | undefined): string | undefined {
+  return ms === undefined ? undefined : `${Math.round(ms)}ms`;
 }
 
 /** The maximum TTL of a hold, and of a registry entry. */
@@ -69,7 +86,7 @@ export type LongestTtl = "1h" | "7d";
 export function holdTtlSeconds(ttl: Duration = "15s", longest: LongestTtl = "1h"): number {
   const ms = milliseconds(ttl, "ttl");
   if (ms <= 1_000 || ms > milliseconds(longest, "ttl"))
-    throw errBadField("ttl", `ttl must be from 2s to ${longest}; it is ${shownDuration(ttl)}`);
+    throw errBadField("ttl", `ttl must be from 2s to ${longest}; it is ${JSON.stringify(ttl)}`);
   return Math.ceil(ms / 1_000);
 }
 
@@ -78,7 +95,7 @@ export function timeoutOption(
   { timeout, patience }: Partial<Record<"timeout" | "patience", Duration | undefined>>,
   defaultMs: number,
 ): number {
-  if (timeout === undefined) return milliseconds(patience ?? defaultMs, "patience");
+  if (timeout === undefined) return optionalMs(patience, "patience") ?? defaultMs;
   const ms = milliseconds(timeout, "timeout");
   if (ms < 1) throw errBadField("timeout", `timeout must be at least 1ms; it is ${timeout}`);
   return ms;

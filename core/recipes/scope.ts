@@ -2,7 +2,6 @@
 import { QuorateError, isReason } from "../errors.ts";
 import { isError } from "../is-error.ts";
 import type { Host } from "./client-port.ts";
-import { type Duration, milliseconds } from "./durations.ts";
 import { whenAborted } from "./when-aborted.ts";
 
 export interface Scope {
@@ -57,17 +56,17 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefin
 
 /**
  * Runs work with a signal that fires when one of the given signals does, or on timeout.
- * @param wait undefined: no timeout
+ * @param timeoutMs undefined: no timeout
  * @param late returns the result, or throws the error, if the work has failed because of the timeout. Default: the error of the work
  */
 export async function within<T>(
   host: Pick<Host, "sleep">,
   signals: readonly (AbortSignal | undefined)[],
-  wait: Duration | undefined,
+  timeoutMs: number | undefined,
   work: (signal: AbortSignal) => Promise<T>,
   late?: () => T,
 ): Promise<T> {
-  const scope = openScope(host, signals, wait === undefined ? undefined : milliseconds(wait, "wait"));
+  const scope = openScope(host, signals, timeoutMs);
   try {
     return await work(scope.signal);
   } catch (error) {

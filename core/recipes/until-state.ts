@@ -5,6 +5,7 @@ import type { WaitOptions } from "./locks/acquisition.ts";
 import { errUnanswered } from "./retry.ts";
 import { within } from "./scope.ts";
 import { untilReachable } from "./unlimited-wait.ts";
+import { optionalMs } from "./durations.ts";
 
 /** A state, and what is waited for. */
 export interface AwaitedState<T> {
@@ -20,7 +21,7 @@ export async function untilState<T>(context: RecipeContext, { wait, signal }: Wa
   if (wait === undefined) await untilReachable(context, awaited.read, { signal });
   let isCurrent = false;
   const onFollowing = (isFollowing: boolean): void => void (isCurrent = isFollowing);
-  const reached = await within(host, [signal], wait, async (over) => {
+  const reached = await within(host, [signal], optionalMs(wait, "wait"), async (over) => {
     for await (const state of awaited.follow({ signal: over, onFollowing })) {
       if (await awaited.isReached(state)) return state;
       isCurrent = true;

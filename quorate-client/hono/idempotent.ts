@@ -9,7 +9,7 @@ import type { Duration } from "../../client/client.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errBadField } from "../../core/errors.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
-import { timeoutOption } from "../../core/recipes/durations.ts";
+import { milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { mayHaveSucceeded } from "../../core/recipes/retry.ts";
 import { ONE_DAY_LEASE, sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { digest } from "../digest.ts";
@@ -25,7 +25,7 @@ import {
   httpError,
 } from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
-import { parseDurationOption, warnOnce } from "../../client/warnings.ts";
+import { warnOnce } from "../../client/warnings.ts";
 import { warnUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of the `idempotent` middleware. */
@@ -89,11 +89,10 @@ export function idempotent(client: ClientSource, options: IdempotentOptions): Mi
   warnUnknown({ warn: warnOnce }, "idempotent", options, OPTIONS);
   if (typeof options?.owner !== "function") throw errBadField("owner", OWNER_MISSING);
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
-  const retentionMs =
-    retention === undefined ? parseDurationOption(options.keep ?? "1d", "keep") : parseDurationOption(retention, "retention");
+  const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");
   // `sharedLeaseFor` would keep the responses of a day for up to three.
   const responseLease = retentionMs === ONE_DAY_LEASE.keepMs ? ONE_DAY_LEASE : sharedLeaseFor(retentionMs);
-  const leases = { claim: sharedLeaseFor(parseDurationOption(ttl, "ttl")), response: responseLease };
+  const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: responseLease };
   return async (c, next) => {
     const idempotencyKey = c.req.header("idempotency-key");
     if (!idempotencyKey) {

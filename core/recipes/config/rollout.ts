@@ -8,7 +8,7 @@ import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
 import type { KeyValue } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { type Duration, milliseconds, shownDuration } from "../durations.ts";
+import { type Duration, milliseconds } from "../durations.ts";
 import { type FollowOptions, follow, readUnder } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commit } from "../retry.ts";
@@ -48,7 +48,7 @@ export async function acknowledgeConfig(
 ): Promise<void> {
   if (!Number.isSafeInteger(revision) || revision < 1) throw errBadField("revision", "revision must be a whole number above 0");
   const seconds = milliseconds(ttl, "ttl") / 1_000;
-  if (seconds < 2 || seconds > TTL_SECONDS_MAX) throw errBadField("ttl", `ttl must be from 2s to 1d; it is ${shownDuration(ttl)}`);
+  if (seconds < 2 || seconds > TTL_SECONDS_MAX) throw errBadField("ttl", `ttl must be from 2s to 1d; it is ${JSON.stringify(ttl)}`);
   const key = ascii(prefixOf(KIND, namespace) + segmentOf(consumer, "consumer"));
   const power = Math.ceil(Math.log2(Math.max(seconds, TTL_SECONDS_MIN)));
   const ms = 2 ** power * 1_000;

@@ -7,7 +7,7 @@
  * nothing is ever rounded.
  */
 import { errBadField } from "../../errors.ts";
-import { type Duration, milliseconds, shownDuration } from "../durations.ts";
+import { type Duration, milliseconds } from "../durations.ts";
 
 /** A rate limit: `limit` in each `per`, and up to `burst` at once. */
 export interface Rule {
@@ -65,7 +65,7 @@ export function rateOf({ limit, per, burst = limit }: Rule): Rate {
       throw errBadField(field, `${field} must be a whole number from 1 to ${COUNT_MAX}; it is ${value}`);
     }
   }
-  if (perMs < 1 || perMs > PER_MS_MAX) throw errBadField("per", `per must be from 1ms to 30d; it is ${shownDuration(per)}`);
+  if (perMs < 1 || perMs > PER_MS_MAX) throw errBadField("per", `per must be from 1ms to 30d; it is ${JSON.stringify(per)}`);
   // Calculations in units of 1/limit of a millisecond must stay exact.
   if (!Number.isSafeInteger(2 * burst * perMs)) throw errBadField("burst", "burst multiplied by per is too large");
   return { limit, perMs, burst };

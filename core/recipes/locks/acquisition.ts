@@ -4,7 +4,7 @@ import { type QuorateError, errSessionLost, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, LeaseId, Operation, TxnExtras, TxnRequest, TxnResult } from "../../store/command.ts";
 import { CLEAN_UP } from "../clean-up.ts";
 import type { AsOf, CallOptions, RecipeContext, Store } from "../client-port.ts";
-import type { Duration } from "../durations.ts";
+import { type Duration, optionalMs } from "../durations.ts";
 import { type WaitQueueEntry, ownKey, removeEntry } from "../session/hold.ts";
 import { commit, mayHaveSucceeded, withRetries } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, oneKey, rangeOp, recordOps, txnOf } from "../requests.ts";
@@ -159,7 +159,7 @@ function waitForGrant(
     session.check();
     return true;
   };
-  return within(context.host, [session.signal, signal], wait, awaitGrant, () => false);
+  return within(context.host, [session.signal, signal], optionalMs(wait, "wait"), awaitGrant, () => false);
 }
 
 /** The result of joining a wait queue. */

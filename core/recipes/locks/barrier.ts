@@ -17,6 +17,7 @@ import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
 import { mayRevoke } from "../session/revocation.ts";
 import { refuseUnknown } from "../unknown-options.ts";
+import { optionalMs } from "../durations.ts";
 
 export interface CloseOptions extends SessionOptions {
   /**
@@ -133,7 +134,7 @@ export async function waitAtBarrier(context: RecipeContext, name: string, option
       seen = await barrierState(context, name, { signal: over, until: Infinity });
     }
   };
-  return within(context.host, [signal], wait, untilOpen, () => {
+  return within(context.host, [signal], optionalMs(wait, "wait"), untilOpen, () => {
     throw errStillClosed(name, closed!);
   });
 }

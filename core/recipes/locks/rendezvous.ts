@@ -21,6 +21,7 @@ import { storedIn } from "../stored.ts";
 import { type AcquireOptions, type WaitOptions, abandonSession, entryGone, putForSession, withEntry } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
+import { optionalMs } from "../durations.ts";
 
 const KIND = "rendezvous";
 /** The last party compares the key of every other one. */
@@ -126,7 +127,7 @@ async function untilAllLeft(context: RecipeContext, round: Round, generation: nu
       inside = await stillInside(context, round, generation, { signal: over, until: Infinity });
     }
   };
-  await within(context.host, [signal], wait, untilEmpty, () => {
+  await within(context.host, [signal], optionalMs(wait, "wait"), untilEmpty, () => {
     throw errOthersInside(round.name, generation);
   });
   // The last party has deleted the mark, unless it has crashed or is of a release before 0.3.
@@ -229,7 +230,7 @@ async function untilReady(
   };
   // An earlier request has entered the round. The session counts its TTL from now, so it may not renew the lease within this request.
   if (session.isDeferred !== false) await session.renew();
-  return within(context.host, [session.signal, given], wait, untilMarked, () => false);
+  return within(context.host, [session.signal, given], optionalMs(wait, "wait"), untilMarked, () => false);
 }
 
 /** Leaves a round that is not complete. @returns false if it is complete, and nothing was changed */

@@ -18,7 +18,7 @@ import { commit, isCompacted, readKeys } from "../retry.ts";
 import { untilReachable } from "../unlimited-wait.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
-import type { Duration } from "../durations.ts";
+import { type Duration, optionalMs } from "../durations.ts";
 import { LatestWrite, type Swap } from "../latest-write.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 import { within } from "../scope.ts";
@@ -198,7 +198,7 @@ export async function taskChange(context: RecipeContext, name: string, after: nu
     return untilEvent(context.store, [keys], after, signal);
   }
   const watch = (over: AbortSignal): Promise<boolean> => untilEvent(context.store, [keys], after, over).then(() => true);
-  const isSeen = await within(context.host, [signal], wait, watch, () => false);
+  const isSeen = await within(context.host, [signal], optionalMs(wait, "wait"), watch, () => false);
   // A silent watch proves nothing, because it may not have been connected.
   return isSeen || hasChanged(context, keys, after, { signal });
 }

@@ -9,7 +9,7 @@
  * This file defines a check and its result. check-scheduler.ts runs the checks.
  */
 import { errBadField } from "../../errors.ts";
-import { type Duration, milliseconds } from "../durations.ts";
+import { type Duration, receivedMs } from "../durations.ts";
 import type { Value } from "./registry.ts";
 
 /** How to check the health of an instance. */
@@ -63,17 +63,17 @@ const INTERVAL_MS_MIN = 1_000;
 const INTERVAL_MS_MAX = 3_600_000;
 const TIMEOUT_MS = 2_000;
 
-/** @throws QuorateError `badField` */
+/** Also reads stored checks, whose durations may be numbers. @throws QuorateError `badField` */
 export function checkSettingsOf({ url: text, interval = "10s", timeout, failAfter = 3 }: ServiceCheck): CheckSettings {
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url === undefined || !PROTOCOLS.includes(url.protocol) || url.hostname === "")
     throw errBadField("check.url", "check.url must be http://…, https://… or tcp://HOST:PORT");
   if (url.protocol === "tcp:" && url.port === "") throw errBadField("check.url", "check.url must have a port: tcp://HOST:PORT");
   if (url.username !== "" || url.password !== "") throw errBadField("check.url", "check.url must not contain a user name or password");
-  const intervalMs = milliseconds(interval, "check.interval");
+  const intervalMs = receivedMs(interval, "check.interval");
   if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
     throw errBadField("check.interval", "check.interval must be from 1s to 1h");
-  const timeoutMs = timeout === undefined ? Math.min(TIMEOUT_MS, intervalMs) : milliseconds(timeout, "check.timeout");
+  const timeoutMs = timeout === undefined ? Math.min(TIMEOUT_MS, intervalMs) : receivedMs(timeout, "check.timeout");
   if (timeoutMs < 1 || timeoutMs > intervalMs) throw errBadField("check.timeout", "check.timeout must be from 1ms to check.interval");
   if (!(Number.isInteger(failAfter) && failAfter >= 1 && failAfter <= 100))
     throw errBadField("check.failAfter", "check.failAfter must be a whole number from 1 to 100");

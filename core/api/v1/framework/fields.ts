@@ -2,36 +2,79 @@
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
-import { type Duration, milliseconds } from "../../../recipes/durations.ts";
+import { missingUnit, receivedMs, withUnit } from "../../../recipes/durations.ts";
 import { FIELD_MESSAGES } from "./field-messages.ts";
 
 /** Proxies often close requests that take longer. */
 export const WAIT_MS_MAX = 55_000;
 
-const DURATION = 'A duration such as "15s" or "250ms", or a number of milliseconds.';
+/**
+ * A number without a unit means milliseconds, which is how clients up to 0.10 send durations. One that was probably meant as seconds is
+ * refused. Those clients add the unit to exactly these numbers, so the tests below must not become stricter.
+ */
+type MeansSeconds = (number: number) => boolean;
+
+/** Up to a week of seconds in steps of five minutes (1800, 3600, 86400), unless it is a round number of milliseconds as well. */
+const isRoundSeconds: MeansSeconds = (number) => number <= 604_800 && number % 300 === 0 && number % 500 !== 0;
+const isSecondsOfPeriod: MeansSeconds = (number) => number < 1_000 || isRoundSeconds(number);
+
+const DURATION = 'a duration with a unit, such as "15s" or "250ms"';
+
+/** Adds an issue if the value has no unit and needs one. */
+function requireUnit(meansSeconds: MeansSeconds): (value: string | number, context: z.RefinementCtx) => void {
+  return (value, context) => {
+    const number = Number(value);
+    if (number > 0 && meansSeconds(number)) context.addIssue({ code: "custom", message: missingUnit(number) });
+  };
+}
+
+/** A duration, as the client wrote it. */
+function writtenDuration(meansSeconds: MeansSeconds) {
+  return z
+    .union([z.string(), z.number()])
+    .superRefine(requireUnit(meansSeconds))
+    .meta({ description: `A${DURATION.slice(1)}.`, examples: ["15s"] });
+}
 
 /** A duration, parsed to milliseconds. */
-export const durationField = z
-  .union([z.string(), z.number()])
-  .meta({ description: DURATION, examples: ["15s"] })
-  .transform((value: Duration, context) => {
+function parsedDuration(meansSeconds: MeansSeconds) {
+  return writtenDuration(meansSeconds).transform((value, context) => {
     try {
-      return milliseconds(value, "duration");
+      return receivedMs(value, "duration");
     } catch (error) {
-      context.addIssue({ code: "custom", message: `must be ${DURATION.toLowerCase().replace(/\.$/, "")}` });
+      context.addIssue({ code: "custom", message: `must be ${DURATION}` });
       if (!isQuorateError(error)) throw error;
       return z.NEVER;
     }
   });
+}
 
-/** Time to wait for something to happen, in milliseconds. Default: do not wait. */
-export const waitParam = durationField
+const isSecondsOfDelay: MeansSeconds = (number) => number < 100 || isRoundSeconds(number);
+
+/** A period or a lifetime, which is rarely below a second. In milliseconds. */
+export const durationField = parsedDuration(isSecondsOfPeriod);
+/** A delay or a timeout, which may be below a second. In milliseconds. */
+export const delayField = parsedDuration(isSecondsOfDelay);
+/** A time for which a few hundred milliseconds are usual, so that 300 does not look like five minutes. In milliseconds. */
+export const shortDurationField = parsedDuration((number) => number < 100);
+
+/** Like `durationField` and `delayField`, for values that are stored as the client wrote them. */
+export const writtenDurationField = writtenDuration(isSecondsOfPeriod);
+export const writtenDelayField = writtenDuration(isSecondsOfDelay);
+
+/** Time to wait for something to happen, in milliseconds. Default: do not wait. Clients send what remains of a wait, so any number is accepted. */
+export const waitParam = parsedDuration(() => false)
   .refine((ms) => ms <= WAIT_MS_MAX, "must be at most 55s")
   .optional()
   .describe("Time to wait, at most 55s. Default: do not wait.");
 
-/** Time to live, as the client wrote it: the recipes parse and check it. */
-export const ttlParam = z.string().optional().describe('Time to live without a renewal, "2s" to "1h". Default: 15s.');
+/** Time to live, as text with a unit: the recipes parse it and check its range. */
+export const ttlParam = z
+  .string()
+  .superRefine(requireUnit(isSecondsOfPeriod))
+  .transform((text) => (Number(text) > 0 ? withUnit(Number(text)) : text))
+  .optional()
+  .describe('Time to live without a renewal, "2s" to "1h". Default: 15s.');
 
 /** Name of a lock, queue or another resource: 1 to 256 bytes, in one segment of the path. */
 export const nameParam = z.string().min(1).describe("1 to 256 bytes. Write a slash as %2F.");

@@ -24,7 +24,7 @@ import {
 } from "../../../store/command.ts";
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
 import { LazyList } from "./long-json.ts";
-import { contentTypeField, durationField, leaseParam, nameParam } from "./fields.ts";
+import { contentTypeField, delayField, durationField, leaseParam, nameParam } from "./fields.ts";
 
 const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
 const base64 = z.strictObject({ base64: base64Text }).meta({ id: "Base64" });
@@ -245,7 +245,7 @@ const enqueueIn = z
     op: z.literal("enqueue"),
     queue: nameParam.describe("Name of the queue."),
     value: valueField,
-    delay: durationField
+    delay: delayField
       .refine((ms) => ms <= DELAY_MS_MAX, `must be at most ${DELAY_MS_MAX / 86_400_000}d`)
       .optional()
       .describe("Time until the message is delivered."),

@@ -4,8 +4,8 @@ import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { revocationOf, throwUnlessEnded } from "../../../../client/tokens/tokens.ts";
 import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
-import { parseDuration } from "../../../../core/recipes/durations.ts";
-import { newCommand, onCluster } from "../../client-command.ts";
+import { withUnit } from "../../../../core/recipes/durations.ts";
+import { durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -36,7 +36,8 @@ function create(): Command {
   command.option("--ttl <DURATION>", "time until the token expires", "1h");
   return onCluster<TokenFlags>(command, async ({ cluster, print }, _, { allow, ttl }) => {
     if (allow === undefined) throw new CommandError("missing --allow, for example --allow locks:deploy-*:acquire", EXIT.usage);
-    const reply = await cluster.v1<ReplyOf<"POST /v1/tokens">>("POST", "/v1/tokens", { allow, ttl });
+    const body = { allow, ttl: withUnit(durationOf(ttl!, "--ttl")) };
+    const reply = await cluster.v1<ReplyOf<"POST /v1/tokens">>("POST", "/v1/tokens", body);
     print.show({ simple: () => `${reply.token}\n`, json: () => reply });
   });
 }
@@ -47,9 +48,7 @@ function narrow(): Command {
     .option("--allow <ENTRY>", ALLOW, collect)
     .option("--ttl <DURATION>", "time until the token expires (default: that of the original token)");
   return onCluster<TokenFlags>(command, async ({ print }, [token], { allow, ttl }) => {
-    const ms = ttl === undefined ? undefined : parseDuration(ttl);
-    if (ttl !== undefined && ms === undefined)
-      throw new CommandError(`--ttl is ${JSON.stringify(ttl)}; expected a duration such as 10m`, EXIT.usage);
+    const ms = ttl === undefined ? undefined : durationOf(ttl, "--ttl");
     const exp = ms === undefined ? {} : { exp: Math.floor((Date.now() + ms) / 1000) };
     const made = await attenuate(token!, { ...(allow === undefined ? {} : { allow }), ...exp }).catch((error: unknown) => {
       if (error instanceof QuorateError) throw new CommandError(error.message, EXIT.usage);

@@ -2,13 +2,13 @@
 import { readFile, stat } from "node:fs/promises";
 import type { Command } from "commander";
 import { type Target, getTarget } from "../../../../client/push/target.ts";
-import { formatDuration } from "../../../../client/warnings.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { decodeText } from "../../../config/saved-text.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { printError } from "../../../visible-text.ts";
 import { readStandardInput } from "../../standard-input.ts";
+import { withUnit } from "../../../../core/recipes/durations.ts";
 
 const JOB_NOTE =
   "Note: this queue belongs to a job, and keeps its protocol and maxAttempts. Omitted flags, such as --timeout and --headers-file, " +
@@ -60,13 +60,13 @@ export function withTargetFlags(command: Command): Command {
 export async function targetOf(flags: TargetFlags, client: RecipeContext, queue: string): Promise<Target | undefined> {
   const { url, service, binding, path, contentType, secretFile, headersFile } = flags;
   const backoff = {
-    min: formatDuration(optional(flags.backoffMin, durationOf, "--backoff-min"), "backoff.min"),
-    max: formatDuration(optional(flags.backoffMax, durationOf, "--backoff-max"), "backoff.max"),
+    min: withUnit(optional(flags.backoffMin, durationOf, "--backoff-min")),
+    max: withUnit(optional(flags.backoffMax, durationOf, "--backoff-max")),
   };
   const settings = {
     path,
     contentType,
-    timeout: formatDuration(optional(flags.timeout, durationOf, "--timeout"), "timeout"),
+    timeout: withUnit(optional(flags.timeout, durationOf, "--timeout")),
     concurrency: optional(flags.concurrency, wholeOf, "--concurrency"),
     rate: optional(flags.rate, rateOf, "--rate"),
     backoff: countGiven(backoff) === 0 ? undefined : backoff,

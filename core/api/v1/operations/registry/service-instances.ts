@@ -41,7 +41,16 @@ import { inSlices } from "../../../../flow/steps.ts";
 import { milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
-import { durationField, flagParam, nameParam, objectField, ttlParam, waitParam } from "../../framework/fields.ts";
+import {
+  flagParam,
+  nameParam,
+  objectField,
+  shortDurationField,
+  ttlParam,
+  waitParam,
+  writtenDelayField,
+  writtenDurationField,
+} from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { readableServices } from "./readable-services.ts";
@@ -99,8 +108,8 @@ const fields = {
         .describe(
           "`http://…` or `https://…`, which passes with a status from 200 to 299, or `tcp://HOST:PORT`, which passes if it connects. With `url`, a path is enough.",
         ),
-      interval: z.union([z.string(), z.number()]).optional().describe('Time between two checks, "1s" to "1h". Default: 10s.'),
-      timeout: z.union([z.string(), z.number()]).optional().describe("Time limit of a check, at most the interval. Default: 2s."),
+      interval: writtenDurationField.optional().describe('Time between two checks, "1s" to "1h". Default: 10s.'),
+      timeout: writtenDelayField.optional().describe("Time limit of a check, at most the interval. Default: 2s."),
       failAfter: z.int().min(1).max(100).optional().describe("Failures in a row after which the instance is critical. Default: 3."),
       renews: z
         .boolean()
@@ -211,7 +220,7 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
   summary: "Removes an instance. If it has expired, callers stop using it. If it is unknown, nothing happens.",
   params: entryParams,
   query: z.object({
-    drain: durationField
+    drain: shortDurationField
       .refine((ms) => ms <= DRAIN_MS_MAX, "must be at most 55s")
       .optional()
       .describe("First mark it as `draining` for this time, at most 55s. Clients then stop choosing it. The reply comes after that."),
