@@ -349,6 +349,6 @@ function withDnsOf(settings: Settings, member: Member): Member {
   const { "dns-domain": domain, "dns-preferred-zone": preferredZone } = settings;
   if (domain === undefined) return member;
   const onQuery = (name: string, exists: boolean): void =>
-    serviceRequestsOf(member.store).add(segmentOf(name), member.time().dueMs, exists, { kind: "dns" });
+    serviceRequestsOf(member.store).add(segmentOf(name), member.time(), exists, { kind: "dns" });
   return overlay(member, { store: withDnsRecords(member.store, { domain, preferredZone, onQuery }) });
 }

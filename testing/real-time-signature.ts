@@ -12,6 +12,6 @@ export async function signedNow(member: Member, { headers, body }: OutboundReque
   const secrets = secretsIn(member.store.range(readOf(oneKey(key))).kvs[0]);
   if (secrets === undefined) return headers;
   const timestamp = String(Math.floor(Date.now() / 1_000));
-  const signature = await new Signer(secrets).sign({ id: headers["webhook-id"]!, timestamp, body }, member.time().dueMs);
+  const signature = await new Signer(secrets).sign({ id: headers["webhook-id"]!, timestamp, body }, member.time());
   return { ...headers, "webhook-timestamp": timestamp, "webhook-signature": signature };
 }

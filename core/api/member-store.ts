@@ -164,7 +164,7 @@ export class MemberStore implements Store {
   #recordServiceRequest(request: RangeRequest, exists: boolean): void {
     const segment = request.revision > 0 ? undefined : serviceOfRange(request);
     if (segment === undefined || !this.countsAsCaller) return;
-    serviceRequestsOf(this.#member.store).add(segment, this.#member.time().dueMs, exists, this.nameCaller?.());
+    serviceRequestsOf(this.#member.store).add(segment, this.#member.time(), exists, this.nameCaller?.());
   }
 
   #schedule<T>(

@@ -1,68 +1,35 @@
 import { describe, expect, test } from "vitest";
-import type { Command } from "../store/command.ts";
 import { ClockSync } from "./clock-sync.ts";
 
 const DAY = 86_400_000;
 const NOON = 1_000 * DAY;
 
-/** A new leader whose wall clock is a day ahead of the last command. */
-function leader({ isClockRight = false } = {}) {
+/** A new leader whose wall clock shows noon. */
+function leader() {
   const state = { clockMs: 0, isCaughtUp: false };
   const time = new ClockSync({
-    clock: { wallMs: () => NOON + DAY, monotonicMs: () => 0 },
-    isClockRight,
-    store: {
-      get clockMs() {
-        return state.clockMs;
-      },
-      sessions: () => [],
-    },
+    clock: { wallMs: () => NOON, monotonicMs: () => 0 },
+    isClockRight: false,
+    store: state,
     leaderTerm: () => 2,
     isCaughtUp: () => state.isCaughtUp,
-    propose: () => Promise.resolve(),
     callLeader: () => Promise.resolve(),
-    background: () => {},
     onNotice: () => {},
   });
-  const apply = (ms: number, client?: string): void => {
-    state.clockMs = ms;
-    const session = client === undefined ? {} : { session: { client, sequence: 1 } };
-    time.applied({ kind: "compact", revision: 1, time: ms, ...session } as Command);
-  };
-  return { state, time, apply };
+  return { state, time };
 }
 
 describe("ClockSync", () => {
-  test("a new leader does not trust its wall clock before it has applied what is in the log", () => {
-    const { state, time, apply } = leader();
-    expect(time.isKnown).toBe(false);
-    expect(() => time.answer()).toThrow(expect.objectContaining({ reason: "notLeader" }) as Error);
-    apply(NOON - 5);
-    expect(time.isKnown).toBe(true);
-    expect(time.stamp({})).toBe(NOON - 5);
-    apply(NOON, "someone");
-    state.isCaughtUp = true;
-    expect(time.answer()).toEqual({ commandMs: NOON, dueMs: NOON + DAY });
-  });
-
-  test("an empty store starts with the wall clock", () => {
+  test("a new leader tells followers the time only after it has applied what is in the log", () => {
     const { state, time } = leader();
-    state.isCaughtUp = true;
-    expect(time.isKnown).toBe(true);
-    expect(time.stamp({})).toBe(NOON + DAY);
+    expect(() => time.answer()).toThrow(expect.objectContaining({ reason: "notLeader" }) as Error);
+    Object.assign(state, { clockMs: NOON + DAY, isCaughtUp: true });
+    expect(time.answer()).toEqual({ commandMs: NOON + DAY, dueMs: NOON + DAY });
   });
 
-  test("a session holds back the command time as soon as its command is proposed", () => {
-    const { state, time, apply } = leader();
-    apply(NOON);
-    expect(time.stamp({ session: { client: "someone", sequence: 1 } })).toBe(NOON);
-    state.isCaughtUp = true;
-    expect(time.stamp({})).toBe(NOON);
-  });
-
-  test("where the platform keeps the clock right, the time follows it even while sessions are in use", () => {
-    const { time, apply } = leader({ isClockRight: true });
-    apply(NOON, "someone");
-    expect(time.now()).toEqual({ commandMs: NOON + DAY, dueMs: NOON + DAY });
+  test.each([0, NOON - DAY])("the time is that of the wall clock if the last command is from %i", (clockMs) => {
+    const { state, time } = leader();
+    Object.assign(state, { clockMs, isCaughtUp: true });
+    expect(time.now()).toBe(NOON);
   });
 });

@@ -1,43 +1,37 @@
 /**
  * Synchronises the store's clock (see store-clock.ts) across members and restarts. The leader stamps all commands, and followers poll it
  * for the time, so the next leader continues from there regardless of its own clock.
- *
- * After a restart of all members, the time continues from the log. While the due time is ahead of the command time, it is logged as the
- * sequence number of a reserved session, which every release can apply and which changes no key. That takes an entry every ten seconds,
- * until no session has been used for an hour and the command time can catch up.
+ * After a restart of all members, the time is that of the wall clock, or that of the last command if it is later.
  */
 import { errNotLeader } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
-import type { Command, CommandBody, CommandSession } from "../store/command.ts";
-import { SESSION_IDLE_MS_MAX, isRequestSession } from "../store/sessions.ts";
 import type { StateMachine } from "../store/state-machine.ts";
 import type { Clock } from "./clock-port.ts";
-import { StoreClock, type StoreTime } from "./store-clock.ts";
+import { StoreClock } from "./store-clock.ts";
 
 export interface ClockSyncOptions {
   readonly clock: Clock;
   /** Whether the platform keeps the wall clock right. The time of the store then follows it, also while the member sleeps. */
   readonly isClockRight: boolean;
-  readonly store: Pick<StateMachine, "clockMs" | "sessions">;
+  readonly store: Pick<StateMachine, "clockMs">;
   /** The term in which this member leads; null if it does not. */
   readonly leaderTerm: () => Term | null;
   /** Whether all entries of earlier terms are applied here. */
   readonly isCaughtUp: () => boolean;
-  readonly propose: (command: CommandBody, session: CommandSession) => Promise<unknown>;
   /** See `Leadership.call`. */
   readonly callLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
-  /** Runs a task in the background. Its errors are logged. */
-  readonly background: (what: string, job: () => Promise<unknown>) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
-/** The session that contains the due time. Clients can only use printable characters. */
-const DUE_TIME = "\u0001due time";
-/** By how much the due time may go back if all members restart and their clocks were set back. */
-const UNRECORDED_MS_MAX = 10_000;
+/** The leader's answer to a poll. Both fields are the store's time. A member of 0.10 needs both, and may answer an earlier `commandMs`. */
+interface TimeAnswer {
+  readonly commandMs: number;
+  readonly dueMs: number;
+}
+
 /** How often followers poll the leader for the time. */
 const POLL_INTERVAL_MS = 10_000;
-/** Skew between the due time and the wall clock above which a warning is logged. */
+/** Skew between the store's time and the wall clock above which a warning is logged. */
 const SKEW_MS_MAX = 60_000;
 
 export class ClockSync {
@@ -45,10 +39,6 @@ export class ClockSync {
   readonly #clock: StoreClock;
   /** Whether the clock continues the time of a leader. Otherwise every reading starts from the log and the wall clock. */
   #isRunning = false;
-  /** The latest due time in the log. */
-  #recordedMs = 0;
-  /** Command time at which a client last used a session. */
-  #sessionUsedMs = -Infinity;
   #polledAt = -Infinity;
   /** Whether the current skew was logged. */
   #loggedSkew = false;
@@ -59,76 +49,40 @@ export class ClockSync {
   }
 
   /** See `Member.time`. */
-  now(): StoreTime {
+  now(): number {
     const { clock, store, isClockRight, leaderTerm, isCaughtUp } = this.#options;
-    const isLeader = leaderTerm() !== null && isCaughtUp();
     if (!this.#isRunning) {
       // No member measured the time since the last command, so fall back to the wall clock.
-      this.#clock.set({ commandMs: 0, dueMs: clock.wallMs() });
-      this.#isRunning = isLeader && !isClockRight;
+      this.#clock.set(clock.wallMs());
+      this.#isRunning = leaderTerm() !== null && isCaughtUp() && !isClockRight;
     }
-    this.#clock.atLeast({ commandMs: store.clockMs, dueMs: this.#recordedMs });
-    const time = this.#clock.read();
-    if (time.commandMs === time.dueMs) return time;
-    if (!isClockRight && !(isLeader && time.commandMs - this.#sessionUsedMs > SESSION_IDLE_MS_MAX)) return time;
-    this.#clock.catchUp();
-    return this.#clock.read();
-  }
-
-  /** Whether the time for commands is known. A new leader may first have to apply what is in the log. */
-  get isKnown(): boolean {
-    return this.#isRunning || this.#options.store.clockMs > 0 || this.#options.isCaughtUp();
-  }
-
-  /** The time for a command that this member proposes as the leader. */
-  stamp({ session }: { readonly session?: CommandSession | undefined }): number {
-    const { commandMs } = this.now();
-    if (session !== undefined) this.#sessionUsed(session, commandMs);
-    return commandMs;
-  }
-
-  /** Called after each command that was applied here. */
-  applied({ session }: Command): void {
-    if (session !== undefined) this.#sessionUsed(session, this.#options.store.clockMs);
-  }
-
-  /** Called when the whole state was replaced. */
-  restored(): void {
-    for (const session of this.#options.store.sessions()) this.#sessionUsed(session, session.usedAt);
-  }
-
-  #sessionUsed({ client, sequence }: CommandSession, usedAt: number): void {
-    if (client === DUE_TIME) this.#recordedMs = Math.max(this.#recordedMs, sequence);
-    // Request IDs are always in use, and would keep the times of revisions behind for ever.
-    else if (!isRequestSession(client)) this.#sessionUsedMs = Math.max(this.#sessionUsedMs, usedAt);
+    return this.#clock.read(store.clockMs);
   }
 
   /** Returns the leader's time for a follower. @throws QuorateError notLeader if it is not known yet */
-  answer(): StoreTime {
-    const time = this.now();
+  answer(): TimeAnswer {
+    const nowMs = this.now();
     if (!this.#isRunning) throw errNotLeader();
-    return time;
+    return { commandMs: nowMs, dueMs: nowMs };
   }
 
   /** Call this several times a second. */
   tick(): void {
     const { clock, isClockRight, leaderTerm } = this.#options;
     if (isClockRight) return;
-    const term = leaderTerm();
-    if (term === null) return this.#pollLeader(clock.monotonicMs());
+    if (leaderTerm() === null) return this.#pollLeader(clock.monotonicMs());
     this.#clock.followWall();
-    const { commandMs, dueMs } = this.now();
-    if (this.#isRunning) this.#compare(dueMs);
-    if (this.#isRunning && dueMs - Math.max(commandMs, this.#recordedMs) >= UNRECORDED_MS_MAX) this.#record(dueMs, term);
+    const nowMs = this.now();
+    if (this.#isRunning) this.#compare(nowMs);
   }
 
   /**
-   * Logs when the wall clock of this machine is far from the due time, and when they agree again. One of them is wrong then, and only an
+   * Logs when the wall clock of this machine is far from the store's time, and when they agree again. One of them is wrong then, and only an
    * operator can know which: the time that the store took from the clock of its first leader is kept for ever.
    */
-  #compare(dueMs: number): void {
+  #compare(nowMs: number): void {
     const { clock, onNotice } = this.#options;
-    const aheadMs = dueMs - clock.wallMs();
+    const aheadMs = nowMs - clock.wallMs();
     const apartMs = Math.abs(aheadMs);
     // Hysteresis, so that a skew near the threshold is not logged repeatedly.
     if (apartMs >= SKEW_MS_MAX / (this.#loggedSkew ? 2 : 1) === this.#loggedSkew) return;
@@ -146,11 +100,6 @@ export class ClockSync {
     );
   }
 
-  #record(dueMs: number, term: Term): void {
-    const nothing = { kind: "leaseCheckpoint", remainingMs: [], term } as const;
-    this.#options.background("recording the time", () => this.#options.propose(nothing, { client: DUE_TIME, sequence: dueMs }));
-  }
-
   /** Fetches and adopts the leader's time. */
   #pollLeader(now: number): void {
     if (now - this.#polledAt < POLL_INTERVAL_MS) return;
@@ -159,9 +108,9 @@ export class ClockSync {
       .callLeader({ time: true }, () => Promise.resolve(this.answer()))
       .then(
         (answer) => {
-          const { commandMs, dueMs } = (answer ?? {}) as Partial<StoreTime>;
-          if (this.#options.leaderTerm() !== null || !Number.isSafeInteger(commandMs) || !Number.isSafeInteger(dueMs)) return;
-          this.#clock.set({ commandMs: commandMs!, dueMs: dueMs! });
+          const { dueMs } = (answer ?? {}) as Partial<TimeAnswer>;
+          if (this.#options.leaderTerm() !== null || !Number.isSafeInteger(dueMs)) return;
+          this.#clock.set(dueMs!);
           this.#isRunning = true;
           this.#compare(dueMs!);
         },

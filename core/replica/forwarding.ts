@@ -10,7 +10,6 @@ import type {
   ProposalAttributes,
   RequestAudit,
 } from "./member.ts";
-import type { StoreTime } from "./store-clock.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf } from "../store/command.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StoreView } from "../store/store-view.ts";
@@ -47,7 +46,7 @@ export class ForwardingCluster implements Cluster {
     return this.#cluster.members();
   }
 
-  time(): StoreTime {
+  time(): number {
     return this.#cluster.time();
   }
 

@@ -294,13 +294,13 @@ export class Keyspace extends ForwardingCluster implements Member {
     if (now - this.#budgetCheckedAt < BUDGET_CHECK_MS) return undefined;
     this.#budgetCheckedAt = now;
     if (this.#host.autoCompaction.budget === undefined) return undefined;
-    const { dueMs, commandMs } = this.time();
+    const storeMs = this.time();
     this.#holds.hold(this.#resumeRevision());
-    const held = this.#holds.oldest(dueMs);
+    const held = this.#holds.oldest(storeMs);
     if (!this.hasHistoryBudget) return undefined;
     // History that came with a backup is kept for the minimum time too.
-    if (dueMs - (this.#host.foundedAt() ?? -Infinity) < HISTORY_MS_MIN) return undefined;
-    return findBudgetCompaction(this.store, commandMs, held);
+    if (storeMs - (this.#host.foundedAt() ?? -Infinity) < HISTORY_MS_MIN) return undefined;
+    return findBudgetCompaction(this.store, storeMs, held);
   }
 
   /** Called when this member gains or loses leadership. */

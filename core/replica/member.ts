@@ -4,7 +4,6 @@ import type { Applied, CommandBody, LeaseId, ResultOf, CommandSession } from "..
 import type { CommandAuth } from "../store/auth/auth-change.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StoreView } from "../store/store-view.ts";
-import type { StoreTime } from "./store-clock.ts";
 
 /** A member as listed for clients. */
 export interface PeerInfo {
@@ -84,8 +83,8 @@ export interface Cluster {
   readonly term: number;
   status(): MemberStatus;
   members(): readonly PeerInfo[];
-  /** The store's clock. It always advances, even if the wall clock jumps back. */
-  time(): StoreTime;
+  /** The store's clock, in milliseconds since 1970. It always advances, even if the wall clock jumps back. */
+  time(): number;
   /** Resolves when a read of `store` is linearizable. Returns undefined if it already is. @throws QuorateError noLeader */
   readBarrier(): Promise<void> | undefined;
   /**

@@ -28,7 +28,7 @@ function observe(promise: Promise<unknown>): () => Promise<unknown> {
 }
 
 /** `Proposals` with stubs for the rest of the member. A follower's leader applies each command at index 5. */
-function createProposals({ leading = true, isKnown = true, cost = 0 } = {}) {
+function createProposals({ leading = true, cost = 0 } = {}) {
   const log: Command[] = [];
   const state = { appliedIndex: 0, nowMs: 0 };
   const stub = () => vi.fn<(...args: unknown[]) => unknown>();
@@ -47,7 +47,7 @@ function createProposals({ leading = true, isKnown = true, cost = 0 } = {}) {
     leadership: { leading, call, callIfSupported: async (_: unknown, here: () => unknown) => (leading ? here() : undefined) },
     isCaughtUp: () => false,
     clock: { monotonicMs: () => state.nowMs },
-    time: { isKnown, stamp: () => STAMP },
+    time: { now: () => STAMP },
     keyspaceOf: () => keyspace,
     stats: { proposalsFailed: 0 },
     appliedIndex: () => state.appliedIndex,
@@ -132,11 +132,6 @@ describe("on the leader", () => {
     const { propose, start } = createProposals();
     propose.mockReturnValue({ ok: false, why, leader: null });
     expect(await start()()).toBe(reason);
-  });
-
-  test("nothing is proposed until the store's time is known", async () => {
-    const { log, start } = createProposals({ isKnown: false });
-    expect([await start()(), log]).toEqual(["pending", []]);
   });
 
   test("a full store is reported only after earlier proposals are applied", async () => {

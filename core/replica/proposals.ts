@@ -36,7 +36,7 @@ export interface ProposalsOptions {
   readonly leadership: Leadership;
   readonly access: Pick<AccessChecks, "isCurrent">;
   readonly clock: Clock;
-  readonly time: Pick<ClockSync, "isKnown" | "stamp">;
+  readonly time: Pick<ClockSync, "now">;
   /** The keyspace that a command is for. */
   readonly keyspaceOf: (command: CommandBody) => Keyspace;
   /** Counters to update. */
@@ -159,8 +159,8 @@ export class Proposals {
     const inner = unwrap(body);
     store.cost.check(inner, body.session);
     store.cost.admitForWatchers(inner);
-    if (!time.isKnown || this.isHeld || this.#options.isHandingOver()) return null;
-    const command = { ...body, time: time.stamp(body) } as Command;
+    if (this.isHeld || this.#options.isHandingOver()) return null;
+    const command = { ...body, time: time.now() } as Command;
     lessor.admit(inner);
     // A follower may not know yet what was deleted.
     if (this.#options.leadership.leading) this.#options.admitAuth(command);
@@ -185,7 +185,7 @@ export class Proposals {
   /** Proposes an alarm change without awaiting it. If it cannot be proposed, the next refused write raises the alarm. */
   #setAlarm(action: "activate" | "deactivate", alarm: Alarm): void {
     const { consensus, keyspaceOf, time } = this.#options;
-    const command = { kind: "alarm", action, alarm, time: time.stamp({}) } as const;
+    const command = { kind: "alarm", action, alarm, time: time.now() } as const;
     const proposed = consensus.propose(encodeCommand(command));
     if (proposed.ok) keyspaceOf(command).quota.alarmProposed(proposed.index, command);
   }

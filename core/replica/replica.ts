@@ -45,11 +45,9 @@ import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 import { SnapshotTaker } from "./snapshot-taker.ts";
-import type { StoreTime } from "./store-clock.ts";
 import { ClockSync } from "./clock-sync.ts";
 import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
-import type { SessionRow } from "../store/state-storage-port.ts";
 import { BackgroundTask, batchSteps } from "../flow/background-task.ts";
 import { type KeyspaceLabel, LeaderRequests } from "./leader-requests.ts";
 
@@ -172,21 +170,13 @@ export class Replica implements Member {
   }
 
   #createClockSync(options: ReplicaOptions): ClockSync {
-    const store = this.#store;
     return new ClockSync({
       clock: options.clock,
       isClockRight: options.deadlines?.areStored ?? false,
-      store: {
-        get clockMs() {
-          return store.clockMs;
-        },
-        sessions: () => this.#sessions(),
-      },
+      store: this.#store,
       leaderTerm: this.#leaderTerm,
       isCaughtUp: () => this.#appliedIndex >= this.#inheritedIndex,
-      propose: (command, session) => this.#proposals.propose({ ...command, session }),
       callLeader: this.#callLeader,
-      background: this.#background,
       onNotice: options.onNotice,
     });
   }
@@ -229,7 +219,7 @@ export class Replica implements Member {
       consensus: this.#consensus,
       randomBytes: options.randomBytes,
       monotonicMs: () => options.clock.monotonicMs(),
-      storeMs: () => this.#time.now().dueMs,
+      storeMs: () => this.#time.now(),
       strictReconfigCheck: options.strictReconfigCheck,
       maxLearners: options.maxLearners,
       attributes: options.attributes,
@@ -244,7 +234,7 @@ export class Replica implements Member {
     return new VersionMonitor({
       consensus: this.#consensus,
       store: this.#store,
-      storeMs: () => this.#time.now().dueMs,
+      storeMs: () => this.#time.now(),
       newest: GENERAL_STATE_VERSION,
       withoutHold: options.namespaces === undefined ? FIRST_STATE_VERSION : NAMESPACE_STATE_VERSION,
       holdMs: options.upgradeHoldMs ?? Infinity,
@@ -491,9 +481,7 @@ export class Replica implements Member {
 
   #applyOne(entry: Entry): Outcome {
     const command = this.#proposals.commandOf(entry);
-    const outcome = this.#store.apply(command, entry);
-    this.#time.applied(command);
-    return outcome;
+    return this.#store.apply(command, entry);
   }
 
   /** See `StoredHost.applyWithin`. Callers and watchers are notified only after the storage has made the entries durable. */
@@ -524,14 +512,7 @@ export class Replica implements Member {
     this.#appliedIndex = meta.index;
     this.#appliedTerm = meta.term;
     this.#snapshots.restored(meta.size);
-    this.#time.restored();
     this.#notifying.run(); // notify watchers now; the next entry may take a while
-  }
-
-  /** The sessions of the default store and all namespaces. */
-  *#sessions(): Iterable<SessionRow> {
-    yield* this.#store.sessions();
-    for (const [, store] of this.#store.namespaces()) yield* store.sessions();
   }
 
   #leadershipChanged(leading: boolean, term: Term, leader: string | null): void {
@@ -558,7 +539,7 @@ export class Replica implements Member {
 
   // ---- reads
 
-  time(): StoreTime {
+  time(): number {
     return this.#time.now();
   }
 

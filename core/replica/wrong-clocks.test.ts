@@ -1,5 +1,5 @@
 /**
- * In-memory clusters whose members have wrong clocks, restart, and lose their leaders. Whatever the wall clocks do, nothing may expire
+ * In-memory clusters whose members have wrong clocks, restart, and lose their leaders. Whatever the wall clocks do, no lease may expire
  * before the time confirmed to its holder, and the store's clock must advance.
  */
 import { afterEach, describe, expect, test } from "vitest";
@@ -172,17 +172,15 @@ describe.each([1, 3])("%i members", (count) => {
   test.each([
     ["ahead", DAY],
     ["behind", -DAY],
-  ])("a restart with clocks that are a day %s expires no TTL, no lease and no session", async (_, wrong) => {
+  ])("a restart with clocks that are a day %s expires no TTL and no lease", async (_, wrong) => {
     const one = await cluster(count);
     await one.putV2("/hour", 3_600);
     await one.propose({ kind: "leaseGrant", id: "9", ttlSeconds: 3_600 });
-    const first = await one.put("once", { once: "a" });
     for (const wrongMs of [wrong, 0, wrong]) {
       for (const id of one.ids) await one.during(one.replica(id).takeSnapshot());
       await one.restart(wrongMs);
-      await one.put("other", { once: String(one.now) });
+      await one.put("other");
       await one.pass(10 * MINUTE);
-      expect(await one.put("once", { once: "a" })).toBe(first);
     }
     expect([await one.has("/hour"), (await one.leader()).replica.store.lease("9") !== undefined]).toEqual([true, true]);
     // Each change of leader may add six minutes to a lease.
@@ -192,14 +190,14 @@ describe.each([1, 3])("%i members", (count) => {
 
   test("delays and intervals continue after a leader whose clock was a day ahead, also after a restart", async () => {
     const one = await cluster(count);
-    await one.put("k", { once: "keeps the time of commands back" });
-    let due = (await one.leader()).replica.time().dueMs;
+    let due = (await one.leader()).replica.time();
     for (const wrongMs of [DAY, 0, DAY, 0]) {
+      await one.put("k");
       await one.restart(wrongMs);
-      const began = (await one.leader()).replica.time().dueMs;
+      const began = (await one.leader()).replica.time();
       expect(began).toBeGreaterThan(due - 15 * SECOND);
       await one.pass(30 * SECOND);
-      due = (await one.leader()).replica.time().dueMs;
+      due = (await one.leader()).replica.time();
       expect(due - began).toBeGreaterThanOrEqual(26 * SECOND);
     }
     expect(due).toBeLessThan(NOON + one.now + DAY + HOUR);
@@ -219,24 +217,32 @@ describe.each([1, 3])("%i members", (count) => {
     expect(one.said.toSorted()).toEqual(all("info: the clock of this machine and that of the cluster agree again"));
   });
 
-  test("a day without any member counts for delays, and soon for the time of commands", async () => {
+  test.each([8 * SECOND, DAY])("after outages of %i ms, a change has the time at which it was made", async (outageMs) => {
     const one = await cluster(count);
-    await one.put("k", { once: "a" });
-    await one.restart(0, DAY);
-    const { replica } = await one.leader();
-    expect(Math.abs(replica.time().dueMs - NOON - one.now)).toBeLessThan(2 * SECOND);
-    await one.pass(59 * MINUTE);
-    expect(replica.time().commandMs).toBeLessThan(NOON + HOUR);
-    // An hour after its last use, no session is left, and the time of commands leaps forward.
-    await one.pass(2 * MINUTE);
-    expect(Math.abs(replica.time().commandMs - NOON - one.now)).toBeLessThan(2 * SECOND);
+    for (const once of ["a", "b"]) {
+      await one.put("k", { once });
+      await one.restart(0, outageMs);
+      const revision = await one.put("after");
+      const { replica } = await one.leader();
+      expect(Math.abs(replica.store.origin(revision).time - NOON - one.now)).toBeLessThan(2 * SECOND);
+    }
   });
 
-  test("without sessions, the command time follows the wall clock immediately, and no TTL expires early", async () => {
+  test("a session outlasts restarts for an hour, even with clocks that are behind", async () => {
+    const one = await cluster(count);
+    const first = await one.put("once", { once: "a" });
+    for (const wrongMs of [0, -DAY, 0]) {
+      await one.restart(wrongMs, 10 * MINUTE);
+      await one.put("other", { once: String(one.now) });
+      expect(await one.put("once", { once: "a" })).toBe(first);
+    }
+  });
+
+  test("the time follows the wall clock immediately, and no TTL expires early", async () => {
     const one = await cluster(count);
     await one.putV2("/hour", 3_600);
     await one.restart(DAY);
-    expect((await one.leader()).replica.time().commandMs).toBeGreaterThanOrEqual(NOON + DAY);
+    expect((await one.leader()).replica.time()).toBeGreaterThanOrEqual(NOON + DAY);
     await one.put("k");
     await one.restart(0);
     await one.pass(50 * MINUTE);
@@ -255,13 +261,12 @@ describe("one of three members has a wrong clock", () => {
     await one.start(odd, DAY);
     await one.leader();
     await one.pass(15 * SECOND);
-    const isRight = (): boolean => Math.abs(one.replica(odd).time().dueMs - NOON - one.now) < 3 * SECOND;
+    const isRight = (): boolean => Math.abs(one.replica(odd).time() - NOON - one.now) < 3 * SECOND;
     expect(isRight()).toBe(true);
     expect(one.said).toEqual([expect.stringContaining(`${odd} warn: the clock of this machine is 24 hours ahead of that of the cluster`)]);
     await one.during(one.replica(id).reconfigure({ op: "moveLeader", id: odd }));
     expect((await one.leader()).id).toBe(odd);
     await one.pass(10 * SECOND);
     expect(isRight()).toBe(true);
-    expect(one.replica(odd).time().commandMs).toBeLessThan(NOON + one.now + 3 * SECOND);
   });
 });

@@ -11,7 +11,6 @@ import {
   errUnsupported,
 } from "../../core/errors.ts";
 import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange } from "../../core/replica/member.ts";
-import type { StoreTime } from "../../core/replica/store-clock.ts";
 import type { CommandAuth } from "../../core/store/auth/auth-change.ts";
 import type { Applied, Command, CommandBody, LeaseId, Result, ResultOf } from "../../core/store/command.ts";
 import type { StateWriter } from "../../core/store/snapshot/snapshot.ts";
@@ -48,8 +47,8 @@ export class LocalMember implements Member {
     return this.#nowMs;
   }
 
-  time(): StoreTime {
-    return { commandMs: this.#nowMs, dueMs: this.#nowMs };
+  time(): number {
+    return this.#nowMs;
   }
 
   /** Advances the time, and revokes expired leases in the order of their expiry. */

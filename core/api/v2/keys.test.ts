@@ -48,7 +48,7 @@ beforeEach(() => {
     return Promise.reject(id === "18" ? errMemberRemoved(id) : errMemberNotFound());
   };
   const reconfigure = (change: ClusterChange) => (change.op === "add" ? addMember(change.peerUrls) : known(change.id));
-  const time = () => ({ commandMs: Math.max(now, machine.clockMs), dueMs: now });
+  const time = () => Math.max(now, machine.clockMs);
   const member = { time, clusterId: "255", memberId: "17", store: machine, propose, status, members, readBarrier, reconfigure };
   const whole = member as unknown as Member;
   handle = v2Routes({

@@ -172,7 +172,7 @@ export class KeysHandler {
     const headers = this.#headers(tree.index);
     if (request.method === "HEAD") return { status: 200, headers, body: EMPTY };
     const listing = tree.list(node, keyRequest.recursive);
-    const chunks = encodeGet(node, listing, this.#member.time().commandMs);
+    const chunks = encodeGet(node, listing, this.#member.time());
     if (listing instanceof LongListing) return this.#readLong(listing, { headers, chunks, request });
     return { status: 200, headers, body: [...chunks].join("") as Bytes };
   }

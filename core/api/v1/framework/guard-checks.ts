@@ -19,7 +19,7 @@ type GuardedCall = Pick<Call, "request" | "store" | "services" | "signal">;
 export async function checkGuard({ request, store, services, signal }: GuardedCall): Promise<void> {
   const guard = request.header(GUARD);
   if (guard === undefined) return;
-  const { compares, failureReads, errorFor } = conditionsOf({ [GUARD]: guard }, EMPTY, () => services.member.time().dueMs);
+  const { compares, failureReads, errorFor } = conditionsOf({ [GUARD]: guard }, EMPTY, () => services.member.time());
   const { succeeded, responses } = await store.txn(txnOf(compares, [], failureReads), { signal });
   if (!succeeded) throw errorFor(responses);
 }

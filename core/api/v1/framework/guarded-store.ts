@@ -21,7 +21,7 @@ export class GuardedStore extends MemberStore {
   /** @param guard value of the header @throws QuorateError badField */
   constructor(member: Member, options: MemberStoreOptions, guard: string) {
     super(member, options);
-    this.#conditions = conditionsOf({ "quorate-guard": guard }, EMPTY, () => member.time().dueMs);
+    this.#conditions = conditionsOf({ "quorate-guard": guard }, EMPTY, () => member.time());
   }
 
   /** Keeps the guard. Only requests with the same guard may share it. */

@@ -115,7 +115,7 @@ export function v1Services(deps: V1Deps): V1Services {
   const { semaphore, leaderPermits } = permitsOf(deps);
   const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy & HostWithRecordLimit = {
     monotonicMs,
-    clockMs: () => member.time().dueMs,
+    clockMs: () => member.time(),
     randomBytes,
     sleep: (ms, signal) =>
       new Promise((resolve, reject) => {

@@ -166,7 +166,7 @@ async function endOf(
   const { changes } = await pastChanges({ store, member, services, signal }, oneKey(key), { max: 1, after: Number(created) });
   const [last] = changes;
   if (last?.type !== "delete" || last.kv.modRevision <= member.store.compactedRevision) return {};
-  return { endedMs: Math.max(0, member.time().commandMs - member.store.origin(last.kv.modRevision).time) };
+  return { endedMs: Math.max(0, member.time() - member.store.origin(last.kv.modRevision).time) };
 }
 
 export const leaseOperations = [grant, renew, get, revoke] as const;
