@@ -120,6 +120,7 @@ export type ErrorReason =
   | "tooManyWatches"
   | "unauthenticated"
   | "unavailable"
+  | "uncommitted"
   | "unhealthy"
   | "unknownCommand"
   | "unknownSnapshot"

@@ -8,7 +8,6 @@ import type { FullClient } from "../full-client.ts";
 import { handleMessage } from "../queues/message-writes.ts";
 import { getTarget } from "../push/target.ts";
 import { type PushedMessage, verifyParts } from "../push/verify-delivery.ts";
-import { warnOnce } from "../warnings.ts";
 import type { JobsConnection } from "./connection.ts";
 import { describeError } from "./describe-error.ts";
 import { requestedOutcome } from "./job-errors.ts";
@@ -82,9 +81,7 @@ async function runJob(connection: JobsConnection, { codec, run }: JobDefinition,
   try {
     Object.assign(context.message, { value: await codec.decode(body) });
     isDecoded = true;
-    const result = await handleMessage(context.message, queue, () => run(context));
-    if (result instanceof Response && !result.ok)
-      warnOnce(`${queue} returned a response with the status ${result.status}, and counts as done. Throw to retry it.`, `${queue} result`);
+    await handleMessage(context.message, queue, () => run(context));
     return { status: 204, outcome: "done" };
   } catch (error) {
     await connection.report(error, queue);

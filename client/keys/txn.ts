@@ -8,8 +8,9 @@ import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errU
 import type { CallOptions, Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { randomLease } from "../../core/recipes/session/random-lease.ts";
-import { type Extendable, acknowledgeWith, writeObservers } from "../operations/acknowledge-with.ts";
+import { type Extendable, acknowledgeWith } from "../operations/acknowledge-with.ts";
 import { operationStore } from "../operations/operation.ts";
+import { addTxn } from "../operations/uncommitted.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../../core/recipes/requests.ts";
 import { bytes } from "./values.ts";
@@ -201,7 +202,9 @@ export class Txn extends TxnBranch {
   readonly #otherwise = new TxnBranch();
   /** Async functions of `else` that have not succeeded. */
   readonly #filling = new Set<PromiseLike<unknown>>();
-  #isSent = false;
+  /** Each ends the duty to commit that a message or hold has imposed. */
+  readonly #untrack: (() => void)[] = [];
+  #isDiscarded = false;
 
   /** @param host needed for typed keys, `ttl` and `enqueue` */
   constructor(store: ClientStore, host?: Host) {
@@ -253,7 +256,6 @@ export class Txn extends TxnBranch {
    * `commit` fails with `receiptExpired`, or carries out the operations of `else` if there are any.
    */
   acknowledge(delivery: Guard): this {
-    writeObservers.get(delivery)?.uncommitted.push(() => !this.#isSent && this.#hasOwnWrites());
     return this.#guardedBy(delivery, errReceiptExpired);
   }
 
@@ -273,7 +275,7 @@ export class Txn extends TxnBranch {
   request(): TxnRequest {
     if (this.#isDeferred()) throw errUnsupported("typed values, ttl and enqueue need commit()");
     if (this.#filling.size > 0) throw errUnsupported("an async else needs commit()");
-    this.#isSent = true; // by the caller
+    this.#close(); // the caller sends it
     return { compare: this.#compare, success: this.operations, failure: this.#otherwise.operations };
   }
 
@@ -283,13 +285,29 @@ export class Txn extends TxnBranch {
    * been applied
    */
   commit(options: TxnOptions = {}): Promise<TxnDone> {
-    this.#isSent = true;
+    this.#close();
     const guards = this.#guards.map(({ guard }) => guard);
     // Not `async`, because the observer of a message must see whether the caller awaits this promise.
     return acknowledgeWith(guards, options.signal, () => this.#send(options));
   }
 
+  /** Abandons the transaction. A handler or locked function fails if it leaves writes that are neither committed nor discarded. */
+  discard(): void {
+    this.#isDiscarded = true;
+    this.#close();
+  }
+
+  /** @internal Makes the function that runs with a message or hold responsible for this transaction. */
+  protected trackUnder(guard: object): void {
+    this.#untrack.push(addTxn(guard, { hasWrites: () => this.#hasOwnWrites() }));
+  }
+
+  #close(): void {
+    for (const untrack of this.#untrack.splice(0)) untrack();
+  }
+
   async #send(options: TxnOptions): Promise<TxnDone> {
+    if (this.#isDiscarded) throw errUnsupported("the transaction was discarded: start a new one");
     for (const filled of this.#filling) await filled;
     this.#updateReceipts();
     const { succeeded, revision, responses } = await this.#store.txn(
@@ -303,7 +321,8 @@ export class Txn extends TxnBranch {
   }
 
   #hasOwnWrites(): boolean {
-    return this.operations.some((one) => one.op !== "range" && !this.#guards.some(({ parts }) => parts.success.includes(one)));
+    const all = [...this.operations, ...this.#otherwise.operations];
+    return all.some((one) => one.op !== "range" && !this.#guards.some(({ parts }) => parts.success.includes(one)));
   }
 
   #isDeferred(): boolean {
@@ -326,6 +345,7 @@ export class Txn extends TxnBranch {
     this.#compare.push(...parts.compare);
     this.operations.push(...parts.success);
     this.#guards.push({ guard, lost, parts, receipt: guard.receipt });
+    this.trackUnder(guard);
     return this;
   }
 

@@ -27,16 +27,11 @@ const KEY_REUSED =
   "this idempotency key was already used, under an earlier hold of the lock or for a different request. " +
   "To apply an update once across holds, write a marker key in the transaction, and check it with the lock's read option";
 
-/** The unfinished transactions of a hold. */
-interface OpenTxns {
-  readonly unsent: Set<Txn>;
-  readonly commits: Set<Promise<TxnDone>>;
-}
-
 /** An acquired lock, with the values that were read with it. */
 export class LockHold<Values = unknown> extends Hold {
   readonly #values: Values;
-  readonly #open: OpenTxns = { unsent: new Set(), commits: new Set() };
+  /** The commits in progress. */
+  readonly #commits = new Set<Promise<TxnDone>>();
 
   /** @internal @param hold is replaced by this one */
   constructor(context: RecipeContext, hold: Hold, values: Values) {
@@ -52,18 +47,13 @@ export class LockHold<Values = unknown> extends Hold {
   /** Starts a transaction that takes effect only while the lock is held. @throws QuorateError `sessionLost` */
   txn(): LockTxn {
     if (this.isReleased) throw errSessionLost(RELEASED, { lease: this.lease });
-    return new LockTxn(this.context, this, this.#open);
+    return new LockTxn(this.context, this, this.#commits);
   }
 
   /** Releases the lock as `Hold.release` does, after the commits of `txn()` that have begun. */
   override async release(): Promise<void> {
-    if (this.#open.commits.size > 0) await Promise.allSettled(this.#open.commits);
+    if (this.#commits.size > 0) await Promise.allSettled(this.#commits);
     await super.release();
-  }
-
-  /** @internal */
-  hasUncommittedWrites(): boolean {
-    return [...this.#open.unsent].some(({ operations }) => operations.some(({ op }) => op !== "range"));
   }
 }
 
@@ -76,23 +66,22 @@ interface CommitOptions extends TxnOptions {
 export class LockTxn extends Txn {
   readonly #guard: readonly Compare[];
   readonly #hold: Hold;
-  readonly #open: OpenTxns;
+  readonly #commits: Set<Promise<TxnDone>>;
 
   /** @internal */
-  constructor(context: RecipeContext, hold: Hold, open: OpenTxns) {
+  constructor(context: RecipeContext, hold: Hold, commits: Set<Promise<TxnDone>>) {
     const txn = (request: TxnRequest, { releases, ...options }: CommitOptions = {}): Promise<TxnResult & AsOf> =>
       (releases ? sendAndRelease : sendGuarded)(context, hold, request, options);
     super(overlay<ClientStore>(context.store, { txn }), context.host);
     this.#guard = hold.guard(txnOf([], [])).compare;
     this.#hold = hold;
-    this.#open = open;
-    open.unsent.add(this);
+    this.#commits = commits;
+    this.trackUnder(hold);
   }
 
   /** The request, with the lock as one of its conditions. */
   override request(): TxnRequest {
     const request = super.request();
-    this.#open.unsent.delete(this); // the caller sends it
     return { ...request, compare: [...request.compare, ...this.#guard] };
   }
 
@@ -103,8 +92,7 @@ export class LockTxn extends Txn {
    */
   override async commit(options: TxnOptions = {}): Promise<TxnDone> {
     const commit = super.commit(options);
-    this.#open.unsent.delete(this);
-    this.#open.commits.add(commit);
+    this.#commits.add(commit);
     try {
       return await commit;
     } catch (error) {
@@ -112,7 +100,7 @@ export class LockTxn extends Txn {
       if (isReason(error, "keyReused") && !isUnknown(error)) throw withMessage(error, KEY_REUSED);
       throw error;
     } finally {
-      this.#open.commits.delete(commit);
+      this.#commits.delete(commit);
     }
   }
 

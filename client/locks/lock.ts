@@ -9,8 +9,8 @@ import { withJson } from "../../core/recipes/with-json.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { operationStore, runOperation } from "../operations/operation.ts";
 import * as local from "../operations/recipes-here.ts";
+import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
-import { warnOnce } from "../warnings.ts";
 import { callOf, parseResponse, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { acquireOrQueue, releaseByLease, resumeAcquisition } from "./acquisition.ts";
@@ -18,6 +18,7 @@ import { type AnyLockOptions, acquireAndRead, lockResource, requestAndWait, requ
 import type { LockHold } from "./lock-hold.ts";
 import type { InferredLockOptions, LockWork, OptionsOrWork, WorkOrOptions } from "./lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./lock-reads.ts";
+import { refuseNested, runUnderLock } from "./nested-locks.ts";
 
 /**
  * Waits for a lock, acquires it, and reads keys in the same request.
@@ -30,7 +31,7 @@ export function acquireLock<const Read extends LockRead>(
 ): Promise<LockHold<LockValues<Read>>>;
 /**
  * Waits for a lock and acquires it. Another call with the same `id` returns the same hold.
- * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
+ * @throws QuorateError `held` on timeout; `conflict` without `wait` inside `withLock` for the same name; `sessionLost`, `badField`; the signal's reason
  */
 export function acquireLock(context: RecipeContext, name: string, options?: LockOptions): Promise<Hold>;
 /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
@@ -40,7 +41,10 @@ export function acquireLock<Given, const Read extends LockRead>(
   options?: InferredLockOptions<Given, Read>,
 ): Promise<Hold>;
 export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
-  return acquireSeparately(context, "locks", name, options, (own) => acquireAndRead(context, name, own, requestAndWait));
+  return acquireSeparately(context, "locks", name, options, (own) => {
+    refuseNested(context, name, own);
+    return acquireAndRead(context, name, own, requestAndWait);
+  });
 }
 
 /** Acquires a lock without waiting, and reads keys in the same request. Returns null if it is held or has waiters. */
@@ -63,11 +67,12 @@ export function tryLock(context: RecipeContext, name: string, options: LockOptio
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
-  return acquireSeparately(context, "locks", name, options, (own) =>
-    runOperation("queueForLock", local.queueForLock, [context, name, own], (store) =>
+  return acquireSeparately(context, "locks", name, options, (own) => {
+    refuseNested(context, name, own);
+    return runOperation("queueForLock", local.queueForLock, [context, name, own], (store) =>
       acquireOrQueue(context, store, lockResource(name, own), own),
-    ),
-  );
+    );
+  });
 }
 
 /**
@@ -121,7 +126,8 @@ export function withLock<T, const Read extends LockRead = []>(
 ): Promise<T>;
 /**
  * Runs `work` with a lock, and releases it afterwards.
- * @throws QuorateError `sessionLost` if the lock was lost, whatever `work` did; otherwise as `acquireLock` does, and what `work` throws
+ * @throws QuorateError `sessionLost` if the lock was lost, whatever `work` did; `uncommitted` if `work` has left writes uncommitted;
+ * otherwise as `acquireLock` does, and what `work` throws
  * @example
  * ```ts
  * import { fromEnv, withLock } from "quorate-client";
@@ -148,11 +154,9 @@ export async function withLock<T>(context: RecipeContext, name: string, first: u
   const hold = (await acquireLock(context, name, options)) as LockHold;
   // A function that does not expect values may have an optional second parameter of its own.
   const expectsValues = !isWorkFirst || options?.read !== undefined;
-  const result = await whileHeld(hold, () => (expectsValues ? work(hold, { values: hold.values }) : work(hold)));
-  if (hold.hasUncommittedWrites())
-    warnOnce(
-      `withLock(${JSON.stringify(name)}) ended with writes that were never committed: call commit() or commitAndRelease()`,
-      "withLock commit",
-    );
+  const run = (): Promise<T> => (expectsValues ? work(hold, { values: hold.values }) : work(hold));
+  trackTxns(hold);
+  const result = await whileHeld(hold, () => runUnderLock(context, hold, run));
+  checkCommitted(hold, `withLock(${JSON.stringify(name)})`);
   return result;
 }

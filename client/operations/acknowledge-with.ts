@@ -10,8 +10,6 @@ export interface Extendable {
 
 /** Learns of the writes that acknowledge a message. See message-writes.ts. */
 export interface WriteObserver {
-  /** One for each transaction: whether it has writes, and was not sent. */
-  readonly uncommitted: (() => boolean)[];
   /** @returns the promise to give to the handler */
   watch<T extends { readonly succeeded?: boolean }>(write: Promise<T>): Promise<T>;
 }

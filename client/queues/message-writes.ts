@@ -1,7 +1,7 @@
-/** Keeps a message from counting as processed while a write that acknowledges it is unfinished. */
+/** Keeps a message from counting as processed while the work of its handler is unfinished. */
 import { QuorateError, isReason } from "../../core/errors.ts";
 import { type WriteObserver, writeObservers } from "../operations/acknowledge-with.ts";
-import { warnOnce } from "../warnings.ts";
+import { abandonTxns, checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 
 const ACKNOWLEDGED =
   "an earlier write has already acknowledged the message: put all writes in one transaction, or use q.txn() for the others";
@@ -26,7 +26,6 @@ class ObservedPromise<T> extends Promise<T> {
 
 /** The writes that acknowledge one message, during one call of its handler. */
 class MessageWrites implements WriteObserver {
-  readonly uncommitted: (() => boolean)[] = [];
   readonly #pending = new Set<Promise<unknown>>();
   readonly #failures: { readonly error: unknown; readonly isHandled: () => boolean }[] = [];
   #hasHandlerEnded = false;
@@ -71,9 +70,10 @@ interface HandleOptions {
 }
 
 /**
- * Calls the handler of a message, and then waits for the writes with which it acknowledges the message. Warns of a missing `commit()`.
+ * Calls the handler of a message, and then waits for the writes with which it acknowledges the message.
  * @param message the object that the handler passes to `txn.acknowledge`
- * @throws what the handler throws, or the error of a write that it has not awaited
+ * @throws what the handler throws, or the error of a write that it has not awaited; an error if it returns an error response;
+ * QuorateError `uncommitted`
  */
 export async function handleMessage<T>(
   message: object,
@@ -83,17 +83,31 @@ export async function handleMessage<T>(
 ): Promise<Awaited<T>> {
   const writes = new MessageWrites();
   writeObservers.set(message, writes);
+  trackTxns(message);
   try {
     const result = await handle();
     await writes.settle();
     writes.throwUnseen();
-    if (writes.uncommitted.some((hasWrites) => hasWrites()) && !hasFailed?.())
-      warnOnce(`the handler of ${queue} ended with writes that were never committed: call commit()`, `${queue} commit`);
+    if (isErrorResponse(result)) throw errorOfResponse(result, queue);
+    if (!hasFailed?.()) checkCommitted(message, `the handler of ${queue}`);
     return result;
   } catch (error) {
     await writes.settle();
     throw error;
   } finally {
     writeObservers.delete(message);
+    abandonTxns(message);
   }
+}
+
+/** `instanceof` misses the responses of `fetch` where a server, such as `@hono/node-server`, has replaced the global class. */
+function isErrorResponse(result: unknown): result is Response {
+  const isResponse = result instanceof Response || Object.prototype.toString.call(result) === "[object Response]";
+  return isResponse && ((result as Response).status >= 400 || (result as Response).type === "error");
+}
+
+function errorOfResponse({ status, body }: Response, queue: string): Error {
+  // An unread body keeps its connection. Nobody needs the result.
+  if (body instanceof ReadableStream) body.cancel().catch(() => {});
+  return new Error(`the handler of ${queue} returned a response with the status ${status}. To ignore that status, return nothing`);
 }

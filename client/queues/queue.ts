@@ -7,6 +7,7 @@ import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errNoResponse, errUnsupported, isQuorateError } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { withMessageTime } from "./message-time.ts";
+import { abandonTxns } from "../operations/uncommitted.ts";
 import { handleMessage } from "./message-writes.ts";
 import { deleteQueue } from "../operations/deletion.ts";
 import { operationStore, withWaitTimeout } from "../operations/operation.ts";
@@ -167,6 +168,7 @@ export class QueueMessage<T> implements Guard {
     const { delayMs: givenMs, ...ignored }: RejectOptions = others;
     warnIgnored("nack", ignored);
     const delayMs = delay === undefined ? givenMs : parseDurationOption(delay, "delay");
+    abandonTxns(this);
     return this.#delivery.reject({ delayMs, dead, reason, signal });
   }
 }

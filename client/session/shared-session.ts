@@ -48,11 +48,6 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
     }
   }
   session.check();
-  // Clients before 0.4 returned the same hold to a nested call, which now waits for its own caller.
-  if (options.wait === undefined && (kind === "locks" || kind === "elections"))
-    context.host.warn?.(
-      `session already uses ${JSON.stringify(name)}, so this call competes with it. For nested calls use hold.reenter(); otherwise set wait.`,
-    );
   const own = { ...options, session: undefined, id: undefined, ttl: `${session.ttlSeconds}s` };
   try {
     const found = await within(context.host, [options.signal, session.over], undefined, (signal) => acquire({ ...own, signal }));

@@ -1,6 +1,8 @@
 /** Lets one request at a time through, across all instances of a program. */
 import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../../client/client.ts";
+import { runUnderLock } from "../../client/locks/nested-locks.ts";
+import { checkCommitted, trackTxns } from "../../client/operations/uncommitted.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
@@ -50,8 +52,11 @@ export function exclusive(
     let releasing: Promise<void> | undefined;
     const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), storeTimeoutMs(options)));
     try {
-      await unlessLost(hold, next);
+      trackTxns(hold);
+      await unlessLost(hold, () => runUnderLock(q, hold, next));
       await releaseAfterBody(c, q, hold, release);
+      // A handler that is still streaming may yet commit.
+      if (releasing !== undefined && c.res.status < 400) checkCommitted(hold, `the handler of ${c.req.method} ${c.req.path}`);
     } catch (error) {
       await release();
       throw error;

@@ -63,16 +63,6 @@ test("a time or a delay in place of the options is applied, and other text is re
   expect(await store.run(q.queue(jobs.mail.queue).state())).toMatchObject({ delayed: 3, visible: 0, inFlight: 0 });
 });
 
-test("a returned error response causes a warning", async () => {
-  const { store, jobs, handler } = await setUp();
-  const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  handler.mockReturnValue(new Response(null, { status: 500 }));
-  await store.run(jobs.mail.enqueue(1));
-  await store.advance(1_000);
-  expect(warn.mock.calls.join()).toMatch(/status 500/);
-});
-
 test("a long run sends its headers and heartbeats first, and then its error with the cause", async () => {
   const { store, jobs, handler, enqueue, attempts } = await setUp();
   handler.mockImplementation(() => store.time.sleep(MINUTE));

@@ -1,6 +1,6 @@
 /** Reading with the grant of a lock and releasing it with the commit, in a namespace with a scoped token. All times are virtual. */
 import { inspect } from "node:util";
-import { describe, expect, expectTypeOf, onTestFinished, test, vi } from "vitest";
+import { describe, expect, expectTypeOf, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, type LockOptions, acquireLock, isUnknown, json, withLock } from "../../../client/all.ts";
 import { ZERO, ascii } from "../../../core/bytes/bytes.ts";
@@ -240,15 +240,19 @@ describe("mistakes", () => {
       expect([(await q.kv.get("n"))?.value, await holder(q)]).toEqual(["1", undefined]);
     });
 
-  inCluster("writes that are never committed cause a warning", async (_, q) => {
-    const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
-    onTestFinished(() => warn.mockRestore());
-    await increment(q);
-    await q.withLock("l", async (hold) => [hold.txn().get("n"), hold.txn().delete("n").request()]);
-    await expect(q.withLock("l", async (hold) => hold.txn().delete("n").put("m", "1", { ttl: 0 }))).rejects.toThrow("ttl");
-    expect(warn).not.toHaveBeenCalledWith(expect.stringContaining("never committed"));
-    await q.withLock("l", async (hold) => hold.txn().put("n", "1"));
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining("never committed"));
+  inCluster("writes that are never committed are an error, and the lock is released", async (_, q) => {
+    const uncommitted = { reason: "uncommitted", message: expect.stringMatching(/withLock\("l"\).*commit\(\).*discard\(\)/) };
+    await expect(q.withLock("l", async (hold) => hold.txn().put("n", "1"))).rejects.toMatchObject(uncommitted);
+    await expect(q.withLock("l", async (hold) => q.txn().ifHeld(hold).put("n", "1"))).rejects.toMatchObject(uncommitted);
+    expect([await q.kv.get("n"), await holder(q)]).toEqual([null, undefined]);
+  });
+
+  inCluster("reads, requests and discarded writes need no commit", async (_, q) => {
+    await q.withLock("l", async (hold) => [hold.txn().get("n"), hold.txn().delete("n").request(), hold.txn().delete("n").discard()]);
+    await expect(q.withLock("l", async (hold) => hold.txn().delete("n").put("m", "1", { ttl: "0s" }))).rejects.toThrow("ttl");
+    const txn = q.txn().put("n", "1");
+    txn.discard();
+    await expect(txn.commit()).rejects.toThrow("discarded");
   });
 
   inCluster("a value that was not read is an error", async (_, q) => {

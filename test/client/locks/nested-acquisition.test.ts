@@ -1,21 +1,54 @@
-/** A warning is printed once for all clients, so this test needs a file in which no other call has caused it. */
-import { expect, test, vi } from "vitest";
-import { TestStore } from "../../../testing/test-store.ts";
-import { type AcquireOptions, Session, acquireLock } from "../../../client/all.ts";
+/** A locked function that asks for its own lock would wait forever. Other calls for that lock wait for their turn. */
+import { Hono } from "hono";
+import { expect } from "vitest";
+import { exclusive } from "../../../quorate-client/hono/exclusive.ts";
+import { sentenceTests } from "../queues/sentence-tests.ts";
 
-test("a call that waits without a timeout for a lock of its own session warns once", async () => {
-  using warn = vi.spyOn(console, "warn").mockReturnValue();
-  await using store = await TestStore.start();
-  const { q } = store.client();
-  const session = await store.run(Session.open(q));
-  const acquireTwice = async (name: string, options?: AcquireOptions): Promise<void> => {
-    const first = await acquireLock(q, name, { session });
-    const [second] = await Promise.all([acquireLock(q, name, { ...options, session }), first.release()]);
-    await second.release();
-  };
+const test = sentenceTests();
 
-  await store.run(acquireTwice("bounded", { wait: "10s" }));
-  expect(warn).not.toHaveBeenCalled();
-  for (const name of ["a", "b"]) await store.run(acquireTwice(name));
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(/^quorate: session already uses "a".*hold\.reenter\(\)/)]]);
+const NESTED = { reason: "conflict", message: expect.stringMatching(/"a".*hold\.reenter\(\).*wait/) };
+const nothing = async (): Promise<void> => {};
+
+test("a nested call without wait is refused", async ({ q }) => {
+  const session = await q.session();
+  const calls: (() => Promise<unknown>)[] = [
+    () => q.withLock("a", nothing),
+    () => q.lock("a", { session }),
+    () => q.locks(["a", "b"]),
+    () => q.withLock("b", () => q.withLock("a", nothing)),
+  ];
+  for (const call of calls) await expect(q.withLock("a", call)).rejects.toMatchObject(NESTED);
+  await session.end();
+});
+
+test("a nested call that cannot wait forever is sent", async ({ q }) => {
+  await q.withLock("a", async (hold) => {
+    await expect(q.lock("a", { wait: "1s" })).rejects.toMatchObject({ reason: "held" });
+    expect(await q.tryLock("a")).toBeNull();
+    await hold.txn().commitAndRelease();
+    await q.withLock("a", nothing);
+  });
+});
+
+test("concurrent calls take turns, even in one session", async ({ q }) => {
+  const session = await q.session();
+  const increment = async (): Promise<unknown> => q.kv.put("n", `${Number((await q.kv.get("n"))?.value ?? 0) + 1}`);
+  await Promise.all([1, 2, 3].map(() => q.withLock("a", increment, { session })));
+  expect((await q.kv.get("n"))?.value).toBe("3");
+  await session.end();
+});
+
+test("a handler under exclusive has the same rules as a locked function", async ({ q }) => {
+  const app = new Hono()
+    .onError((error, c) => c.text(error.message, 500))
+    .use(exclusive(q, "a"))
+    .get("/nested", (c) => q.withLock("a", async () => c.text("done")))
+    .get("/forgets/:status", (c) => {
+      q.txn().ifHeld(c.var.hold).put("n", "1");
+      return new Response("own", { status: Number(c.req.param("status")) });
+    });
+  const textOf = async (path: string): Promise<string> => (await app.request(path)).text();
+  expect(await textOf("/nested")).toContain("hold.reenter()");
+  expect(await textOf("/forgets/200")).toContain("never committed");
+  expect(await textOf("/forgets/400")).toBe("own");
 });

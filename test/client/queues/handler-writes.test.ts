@@ -36,7 +36,7 @@ const RECEIVERS = {
   },
 } satisfies Record<string, Serve>;
 
-/** A warning is printed once for each queue. */
+/** The log limits its lines for each queue. */
 let queues = 0;
 
 /** Runs one message. */
@@ -97,10 +97,52 @@ describe.each(Object.entries<Serve>(RECEIVERS))("%s", (_, serve) => {
     expect(result).toMatchObject({ calls: 1, written: [], printed: [] });
   });
 
-  test("writes without commit() cause a warning, and reads do not", async () => {
-    expect((await run(serve, (txn) => txn().put("out/a", "1"))).printed).toEqual([expect.stringMatching(/jobs.work\d+ .*call commit/)]);
-    expect((await run(serve, (txn) => txn().get("out/a"))).printed).toEqual([]);
+  test.each<[string, (txn: Txn) => Txn]>([
+    ["writes", (txn) => txn.put("out/a", "1")],
+    ["writes in else", (txn) => txn.ifPresent("none").else((branch) => branch.put("out/a", "1"))],
+  ])("%s without commit() cause a retry", async (_name, fill) => {
+    const attempts: Handler[] = [(txn) => fill(txn()), (txn) => txn().put("out/b", "1").commit()];
+    expect(await run(serve, (txn) => attempts.shift()!(txn))).toMatchObject({ calls: 2, written: ["out/b"] });
   });
+
+  test("reads and discarded writes need no commit", async () => {
+    const result = await run(serve, (txn) => [txn().get("out/a"), txn().put("out/a", "1").discard()]);
+    expect(result).toMatchObject({ calls: 1, written: [], printed: [] });
+  });
+});
+
+describe.each(["job", "consume"] as const)("a response that a handler of %s returns", (receiver) => {
+  /** `@hono/node-server` replaces the global `Response`, so those of `fetch` are no instances of it. */
+  const foreign = { [Symbol.toStringTag]: "Response", status: 503 };
+
+  test.each<[string, unknown, number]>([
+    ["503", new Response("later", { status: 503 }), 2],
+    ["404", new Response(null, { status: 404 }), 2],
+    ["a network error", Response.error(), 2],
+    ["503 of another class", foreign, 2],
+    ["200", new Response("done"), 1],
+    ["303", new Response(null, { status: 303 }), 1],
+    ["a record with a status", { ok: false, status: 503 }, 1],
+  ])("%s", async (_name, response, calls) => {
+    const results = [response];
+    expect(await run(RECEIVERS[receiver], () => results.pop())).toMatchObject({ calls });
+  });
+});
+
+test("a handler that returns its message to the queue has abandoned its writes", async () => {
+  await using store = await TestStore.start();
+  const { q } = store.client();
+  await store.run(q.queue("orders").put("17"));
+  const onError = vi.fn<(error: unknown) => void>();
+  const drained = q.queue("orders").drain(
+    (message) => {
+      q.txn().acknowledge(message).put("out/a", "1");
+      return message.nack({ delay: "1h" });
+    },
+    { onError },
+  );
+  expect(await store.run(drained)).toMatchObject({ taken: 1, failed: 0 });
+  expect(onError).not.toHaveBeenCalled();
 });
 
 describe("an error after the commit", () => {
