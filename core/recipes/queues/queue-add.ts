@@ -38,6 +38,11 @@ export function prepareEnqueue(message: NewMessage, nowMs: number): Extract<Oper
   );
 }
 
+/** Whether the place of a message in its group depends on the clock of whoever adds it. */
+export function isOrderedByClock({ group, delay = 0 }: Pick<NewMessage, "group" | "delay">): boolean {
+  return typeof group === "string" && delay > 0;
+}
+
 function dueTime({ delay = 0, atMs }: NewMessage, nowMs: number): number {
   if (atMs === undefined) return nowMs + delay;
   if (delay !== 0) throw errBadField("at", "at: cannot be combined with delay");

@@ -9,7 +9,7 @@
 import { errQueueFull } from "../../../errors.ts";
 import type { AsOf } from "../../../recipes/client-port.ts";
 import { type QueueCapacity, forgetBound, queueCapacity, whenAdding } from "../../../recipes/queues/queue-bound.ts";
-import { afterEnqueue, prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
+import { afterEnqueue, isOrderedByClock, prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
 import { conditionKey } from "../../../recipes/queues/queue-keys.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { Compare, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
@@ -64,9 +64,12 @@ async function submit(
 }
 
 async function runWithMessages(call: TxnCall, request: TxnRequest, options: RunOptions): Promise<TxnResult & AsOf> {
-  const { context, signal } = call;
+  const { context, services, signal } = call;
+  const messages = request.success.flatMap((one) => messageOf(one) ?? []);
+  // The clock of a follower is behind the leader's, but never behind a command that it has applied.
+  if (services.member.forwarding?.isFollower() === true && messages.some(isOrderedByClock)) await services.member.readBarrier();
   const counts = new Map<string, number>();
-  for (const { queue } of request.success.flatMap((one) => messageOf(one) ?? [])) counts.set(queue, (counts.get(queue) ?? 0) + 1);
+  for (const { queue } of messages) counts.set(queue, (counts.get(queue) ?? 0) + 1);
   // Sorted, so that two transactions never wait for each other's queue.
   const queues = [...counts.keys()].sort();
   const holding = (at: number): Promise<TxnResult & AsOf> =>

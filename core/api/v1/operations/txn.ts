@@ -26,7 +26,7 @@ import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
 import { flowOf } from "../../requester.ts";
 import { runAndRelease } from "./locks/txn-release.ts";
-import { addsToBounded } from "./queues/bounded-queues.ts";
+import { txnsAddAtLeader } from "./queues/leader-additions.ts";
 import { GROUPS } from "./operation-groups.ts";
 
 /** Above this size, a batch starts its transactions in groups, and yields between them. */
@@ -49,7 +49,7 @@ const txn = operation("POST", "/v1/txn", () => ({
   body: txnIn,
   inSteps: txnInSteps,
   fastParse: parsePlainTxn,
-  runsAtLeader: ({ services, body }) => addsToBounded(services, [body]),
+  runsAtLeader: ({ services, body }) => txnsAddAtLeader(services, [body]),
   replies: {
     200: {
       description: "The results.",
@@ -84,7 +84,7 @@ const batch = operation("POST", "/v1/batch", () => ({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: batchIn,
   inSteps: (body) => batchInSteps(batchIn, body),
-  runsAtLeader: ({ services, body }) => addsToBounded(services, body.txns),
+  runsAtLeader: ({ services, body }) => txnsAddAtLeader(services, body.txns),
   replies: {
     200: {
       description: "The result of each transaction, in the order of the request, with `problem` for those that failed.",

@@ -12,7 +12,7 @@ import { PATH, params } from "./queue-path.ts";
 import { conditionOperations } from "./queue-conditions.ts";
 import { consumerOperations } from "./queue-consumers.ts";
 import { messageOperations } from "./queue-messages.ts";
-import { isBounded } from "./bounded-queues.ts";
+import { addsAtLeader } from "./leader-additions.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const putQuery = z.object({
@@ -36,7 +36,7 @@ const put = operation("POST", PATH, () => ({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: BYTES,
   replies: { 201: { description: "The message is in the queue.", schema: z.object({ id: z.string() }) } },
-  runsAtLeader: ({ services, params: { name } }) => isBounded(services, name),
+  runsAtLeader: ({ services, params: { name }, query }) => addsAtLeader(services, name, query),
   replay: (_, { revision }) => json(201, { id: idsAt(revision, 1)[0] }),
   handle: async ({ params: { name }, query, headers, body, context, signal }) => {
     const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
@@ -54,7 +54,7 @@ const putMany = operation("POST", `${PATH}/batch`, () => ({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: z.strictObject({ messages: z.array(valueField).min(1).max(50) }),
   replies: { 201: { description: "The messages are in the queue.", schema: z.object({ ids: z.array(z.string()) }) } },
-  runsAtLeader: ({ services, params: { name } }) => isBounded(services, name),
+  runsAtLeader: ({ services, params: { name }, query }) => addsAtLeader(services, name, query),
   replay: ({ body }, { revision }) => json(201, { ids: idsAt(revision, body.messages.length) }),
   handle: async ({ params: { name }, query, headers, body, context, signal }) => {
     const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
