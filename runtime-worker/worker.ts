@@ -2,6 +2,7 @@
  * Entry point of the Worker. It forwards each request to the Durable Object of its namespace, handles `/admin/…` for holders of the admin
  * token, and rejects what Workers do not support with a clear error.
  */
+import { unappliedCondition } from "../core/api/http/conditions.ts";
 import { pathAndQuery, withBase } from "../core/api/http/exchange-fetch.ts";
 import { readListRequest } from "../core/api/admin/namespace-admin.ts";
 import { checkedSettings } from "./checked-settings.ts";
@@ -102,6 +103,8 @@ async function administer(request: Request, path: string, deployment: Deployment
   const { adminToken } = deployment.settings;
   if (adminToken === null) return refusal(403, "permission_denied", "administration is disabled because ADMIN_TOKEN is not set");
   if (!(await hasAdminToken(request, deployment.settings))) return adminRequired();
+  const unapplied = unappliedCondition({ method: request.method, path, header: (name) => request.headers.get(name) ?? undefined });
+  if (unapplied !== undefined) return adminRefusal(unapplied);
   const [, name, part] = ADMIN_PATH.exec(path) ?? [null];
   if (name === null) return refusal(404, "nothing_there", "use /admin/namespaces or /admin/namespaces/NAME");
   if (name === undefined) return list(request, deployment);

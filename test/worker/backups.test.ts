@@ -30,6 +30,16 @@ describe.skipIf(workerd === undefined)("backups in a bucket (skipped where worke
     expect([await ask("GET", "/ns/copy/v1/kv/a"), await ask("GET", "/ns/orders/v1/kv/a")]).toMatchObject([{ text: "1" }, { text: "2" }]);
   });
 
+  test("are not restored despite a condition", async () => {
+    await ask("PUT", "/ns/kept/v1/kv/a", "1");
+    await ask("POST", "/admin/namespaces/kept/backups");
+    await ask("PUT", "/ns/kept/v1/kv/a", "2");
+    const init = { method: "PUT", headers: { ...ADMIN, "if-none-match": "*" } };
+    const reply = await worker.dispatchFetch("http://example.com/admin/namespaces/kept/snapshot?backup=kept", init);
+    expect(await reply.json()).toMatchObject({ status: 400, field: "if-none-match" });
+    expect(await ask("GET", "/ns/kept/v1/kv/a")).toMatchObject({ text: "2" });
+  });
+
   test("run no schedules under another name until they are resumed", async () => {
     const restore = async (name: string, query = "") =>
       JSON.parse((await ask("PUT", `/admin/namespaces/${name}/snapshot?backup=jobs${query}`)).text) as object;

@@ -156,4 +156,6 @@ export interface Route {
   readonly handle: Handler;
   /** For routes with several operations: the declared path of the one that the request matches, or undefined. */
   readonly pathOf?: (request: Pick<ApiRequest, "method" | "path">) => string | undefined;
+  /** Whether the handler applies a header such as `If-Match` to this request. Default: it applies none, so they are refused. */
+  readonly appliesCondition?: ((header: string, request: Pick<ApiRequest, "method" | "path">) => boolean) | undefined;
 }

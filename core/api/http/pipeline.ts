@@ -17,6 +17,7 @@ import {
   chooseNamespace,
   withoutNamespace,
 } from "./choose-namespace.ts";
+import { unappliedCondition } from "./conditions.ts";
 import type { ApiReply, ApiRequest, Route, Subrequest } from "./exchange.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import { errorReply, headTooLargeReply, internalErrorReply, namespacesOffReply, textPage, unknownPathPage } from "./pages.ts";
@@ -238,7 +239,9 @@ export class Pipeline {
 function routeWithin({ access, table, sockets }: HttpStore, exchange: Exchange): Destination | ApiReply {
   const { method, path } = exchange;
   if (exchange.canUpgrade && sockets?.isAt(path) === true) return access.refuseSocket(exchange) ?? upgrade(exchange, sockets);
-  return access.refusePage(exchange) ?? (exchange.route = table.find(method, path)) ?? unrouted(exchange, table);
+  const route = access.refusePage(exchange) ?? (exchange.route = table.find(method, path)) ?? unrouted(exchange, table);
+  const unapplied = "status" in route ? undefined : unappliedCondition(exchange, route);
+  return unapplied === undefined ? route : errorReply(path, unapplied);
 }
 
 /** Lets the reply say that the request has created its namespace, whose name may be mistyped. */

@@ -17,6 +17,7 @@ export interface TableRoute {
   readonly path: string;
   readonly kind: Route["kind"];
   readonly handle: Handler;
+  readonly appliesCondition: Route["appliesCondition"];
   /** Number of replies by status. */
   readonly replies: Map<number, number>;
   /** Number of v3 errors by gRPC code, which the status does not always determine. */
@@ -96,10 +97,10 @@ export class RouteTable {
 
   #add(route: Route): void {
     const counting = this.#counting;
-    const { path, kind, handle } = route;
+    const { path, kind, handle, appliesCondition } = route;
     const known = counting === undefined ? undefined : counting.#declared(route);
     const { replies, codes, seconds, failedSeconds } = known ?? newCounts();
-    const made: TableRoute = { path, kind, handle: withinBudget(handle), replies, codes, seconds, failedSeconds };
+    const made: TableRoute = { path, kind, handle: withinBudget(handle), appliesCondition, replies, codes, seconds, failedSeconds };
     this.#router.add(route.method, path, made);
     this.#all.push(made);
   }

@@ -26,9 +26,10 @@ export function v1Routes(deps: V1Deps): Route[] {
   const handle: Handler = (request) =>
     wantsEarlyHeaders(request) ? withEarlyHeaders(services, request, () => dispatcher.handle(request)) : dispatcher.handle(request);
   const pathOf: Route["pathOf"] = (request) => dispatcher.pathOf(request);
+  const appliesCondition: Route["appliesCondition"] = (header, request) => dispatcher.appliesCondition(header, request);
   return [
     { method: "*", path: "/v1", kind: "unary", handle, pathOf },
-    { method: "*", path: "/v1/*", kind: "unary", handle, pathOf },
+    { method: "*", path: "/v1/*", kind: "unary", handle, pathOf, appliesCondition },
     { method: "POST", path: "/v3/discovery:endpoints", kind: "unary", handle, pathOf }, // where Envoy looks for it
     // The path of etcd's first API. Clients that still use it get the same response as from every later etcd.
     { method: "*", path: "/v1/keys/*", kind: "unary", handle: notFoundPage },

@@ -19,7 +19,7 @@ export const idempotencyKey = z
     "Makes the request safe to repeat, for an hour (keys, transactions) or a day (recipes). A different request with the key is refused (422).",
   );
 
-/** Headers that every write supports. */
+/** Headers of the writes of a key. Other operations declare those that they apply. */
 export const conditionHeaders = z.object({
   "if-match": z
     .string()

@@ -143,6 +143,12 @@ export class Dispatcher {
     return this.#find(request)?.operation.path;
   }
 
+  /** See `Route`. An operation applies the headers that it declares, and `#storeFor` guards the others. An unknown path gets its 404. */
+  appliesCondition(header: string, request: Pick<ApiRequest, "method" | "path">): boolean {
+    const operation = this.#find(request)?.operation;
+    return operation === undefined || header === GUARD || header in (operation.headers?.shape ?? {});
+  }
+
   #find({ method, path }: Pick<ApiRequest, "method" | "path">): Entry | undefined {
     return this.#router.find(method === "HEAD" ? "GET" : method, path)?.();
   }

@@ -14,8 +14,8 @@ import { GROUPS } from "./operation-groups.ts";
 const GATHER_MS = 5;
 /** After starting calls of this size, a batch lets other requests run. */
 const GROUP_BYTES = 64 * 1024;
-/** Headers that concern one write. They cannot be inherited, and ignoring one would run the calls without the expected protection. */
-const PER_CALL_HEADERS = ["idempotency-key", "if-match", "if-none-match", "quorate-ack", "quorate-guard"];
+/** Headers that every other write accepts. They cannot be inherited, and ignoring one would run the calls without the expected protection. */
+const PER_CALL_HEADERS = ["idempotency-key", "quorate-guard"];
 /** The parameter `hold` in any encoding. Parsing all queries for it would take too long for one step. */
 const HOLD = /(^\?|&)(h|%68)(o|%6f)(l|%6c)(d|%64)(=|&|$)/i;
 

@@ -69,9 +69,10 @@ const matchHeaders = z.object({
 });
 
 function conditionIn(headers: z.output<typeof matchHeaders>): ConfigChange["ifRevision"] {
-  if (headers["if-none-match"] !== undefined) return 0;
-  const match = headers["if-match"];
-  return match === undefined ? undefined : (revisionIn(match, "if-match") ?? "any");
+  const { "if-match": match, "if-none-match": none } = headers;
+  if (match === undefined) return none === undefined ? undefined : 0;
+  if (none !== undefined) throw errBadField("if-none-match", "if-none-match: cannot be combined with if-match; send one of them");
+  return revisionIn(match, "if-match") ?? "any";
 }
 
 type Publishing = Call<z.output<typeof params>, unknown, { readonly "idempotency-key"?: string | undefined }>;

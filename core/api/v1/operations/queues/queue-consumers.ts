@@ -139,7 +139,8 @@ function replyToTake(call: Call<{ readonly name: string }>, taken: TakenAfterWai
 
 const ack = operation("POST", `${PATH}/ack`, () => ({
   group: GROUPS.queues,
-  summary: "Acknowledges a message, which removes it. The header `Quorate-Ack` of any write does the same together with that write.",
+  summary:
+    "Acknowledges a message, which removes it. The header `Quorate-Ack` of a transaction, or of the write of a key, does the same together with that write.",
   description:
     "With `receipts` instead of `receipt`, it acknowledges several messages. If some have timed out, the reply is 409 with their receipts in `receipts`, separated by spaces, and the others are acknowledged.",
   params,
