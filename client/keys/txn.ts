@@ -6,7 +6,7 @@ import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errUnsupported } from "../../core/errors.ts";
 import type { CallOptions, Host, RecipeContext } from "../../core/recipes/client-port.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { randomLease } from "../../core/recipes/session/random-lease.ts";
 import { type Extendable, acknowledgeWith } from "../operations/acknowledge-with.ts";
 import { operationStore } from "../operations/operation.ts";
@@ -16,7 +16,7 @@ import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, put
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../../core/store/command.ts";
 import type { TxnOptions, ClientStore } from "../wire/wire.ts";
-import { parseDurationOption, warnIgnored } from "../warnings.ts";
+import { warnIgnored } from "../warnings.ts";
 import { isPromiseLike } from "../../core/recipes/callbacks.ts";
 
 /** A value as text or bytes. Text is encoded as UTF-8. */
@@ -151,7 +151,7 @@ export class TxnBranch {
       placeholder(async (context, options) => {
         const put = putOp(keyOf(key), await encode(value), lease, keepLease);
         if (seconds === undefined) return put;
-        if (operationStore(context)) return { ...put, ttl: seconds * 1_000 };
+        if (operationStore(context)) return { ...put, ttl: utf8Encode(`${seconds}s`) };
         const id = randomLease(context);
         await context.store.grant(id, seconds, options);
         return { ...put, lease: id };
@@ -390,7 +390,7 @@ export function leaseIdOf(lease: TxnPutOptions["lease"]): LeaseId | undefined {
 export function ttlSecondsOf(ttl: Duration | undefined, lease: LeaseId | undefined): number | undefined {
   if (ttl === undefined) return undefined;
   if (lease !== undefined) throw errBadField("ttl", "ttl must not be combined with lease");
-  const seconds = Math.ceil(parseDurationOption(ttl, "ttl") / 1_000);
+  const seconds = Math.ceil(milliseconds(ttl, "ttl") / 1_000);
   if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
   return seconds;
 }

@@ -20,7 +20,7 @@ import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { warnIgnored } from "../warnings.ts";
-import { optionalMs, withUnit } from "../../core/recipes/durations.ts";
+import { withUnit } from "../../core/recipes/durations.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
 const AWAKE_POLL_MS = 1_000;
@@ -152,13 +152,13 @@ function whileEmpty(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const { host } = context;
-  const wait = until === Infinity ? undefined : Math.max(0, until - host.monotonicMs());
+  const waitMs = until === Infinity ? undefined : Math.max(0, Math.round(until - host.monotonicMs()));
   const waitForMessages = (over: AbortSignal): Promise<void> => {
     const args = [context, name, taken, over] satisfies Parameters<typeof local.untilWorthIt>;
     const watch = async (): Promise<void> => (hibernates(context) === true ? local.untilWorthIt(...args) : undefined);
     return withRetries(context, () => runOperation("untilWorthIt", local.untilWorthIt, args, watch), { signal: over, until });
   };
-  return within(host, [signal], optionalMs(wait, "wait"), waitForMessages, () => {});
+  return within(host, [signal], waitMs, waitForMessages, () => {});
 }
 
 type Taking = TakenMessages & { readonly afterMs: number };

@@ -2,7 +2,7 @@
  * A queue with typed messages. A message that does not match the type is dead-lettered with the reason, because every redelivery would fail
  * too.
  */
-import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds, optionalMs, withUnit } from "../../core/recipes/durations.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errNoResponse, errUnsupported, isQuorateError } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
@@ -51,7 +51,7 @@ import { type Message, type TakeMessagesOptions, VISIBILITY_MS } from "../../cor
 import type { Operation, TxnRequest } from "../../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "../keys/txn.ts";
 import type { Codec } from "../keys/values.ts";
-import { formatDuration, parseDurationOption, warnIgnored } from "../warnings.ts";
+import { warnIgnored } from "../warnings.ts";
 import { type BadValue, type Decoded, logBadValue, tryDecode } from "../keys/decode.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -156,7 +156,7 @@ export class QueueMessage<T> implements Guard {
 
   /** Extends the visibility timeout, counted from now. @throws QuorateError `receiptExpired` */
   extend(visibility: Duration, options?: CallOptions): Promise<void> {
-    return this.#delivery.extend(parseDurationOption(visibility, "visibility"), options);
+    return this.#delivery.extend(milliseconds(visibility, "visibility"), options);
   }
 
   /**
@@ -167,7 +167,7 @@ export class QueueMessage<T> implements Guard {
   nack({ delay, dead, reason, signal, ...others }: NackOptions = {}): Promise<void> {
     const { delayMs: givenMs, ...ignored }: RejectOptions = others;
     warnIgnored("nack", ignored);
-    const delayMs = delay === undefined ? givenMs : parseDurationOption(delay, "delay");
+    const delayMs = delay === undefined ? givenMs : milliseconds(delay, "delay");
     abandonTxns(this);
     return this.#delivery.reject({ delayMs, dead, reason, signal });
   }
@@ -203,7 +203,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     this.#context = context;
     this.#name = name;
     this.#codec = codec;
-    this.#visibilityMs = visibility === undefined ? VISIBILITY_MS : parseDurationOption(visibility, "visibility");
+    this.#visibilityMs = visibility === undefined ? VISIBILITY_MS : milliseconds(visibility, "visibility");
   }
 
   /** Adds a message. @returns its ID @throws QuorateError `queueFull`, `badField` */
@@ -231,7 +231,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
       ...names,
       value: await this.#codec.encode(value),
       at: time && utf8Encode(time),
-      delay: formatDuration(delayMs, "delay"),
+      delay: delayMs === 0 ? undefined : utf8Encode(withUnit(delayMs)),
       priority,
     };
     return operation as unknown as Operation; // the v1 wire passes it on
@@ -322,7 +322,8 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     refuseUnknown("drain", options, [...CONSUME_OPTIONS, "deadline"]);
     const { deadline, visibility, onError, ...rest } = options;
     const { host } = this.#context;
-    const span = deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : deadline;
+    const deadlineMs =
+      deadline instanceof Date ? Math.max(0, deadline.getTime() - (host.wallMs?.() ?? host.clockMs())) : optionalMs(deadline, "deadline");
     let undecodable = 0;
     const work = async (delivery: Delivery, signal: AbortSignal): Promise<void> => {
       const message = await this.#forHandler(delivery, signal);
@@ -331,7 +332,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     };
     const drained = await drainMessages(this.#context, this.#name, work, {
       ...rest,
-      deadlineMs: span === undefined ? undefined : parseDurationOption(span, "deadline"),
+      deadlineMs,
       visibilityMs: this.#visibilityOf(visibility),
       onError: onError && ((error, { message }) => onError(error, message.id)),
     });
@@ -420,7 +421,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   }
 
   #visibilityOf(visibility: Duration | undefined): number {
-    return visibility === undefined ? this.#visibilityMs : parseDurationOption(visibility, "visibility");
+    return visibility === undefined ? this.#visibilityMs : milliseconds(visibility, "visibility");
   }
 
   #delivery(message: Message, visibilityMs: number, sentMs: number): Delivery {

@@ -8,8 +8,6 @@ import type { Call } from "../wire/wire.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
-import { warnOnce } from "../warnings.ts";
-import { unitWarning } from "../../core/recipes/unit-warning.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { warnAboutAddress } from "./address-warning.ts";
@@ -55,7 +53,6 @@ export async function announceService(
   warnAboutAddress(info);
   const { ttl = "1d", secret, force, signal } = options;
   const ttlSeconds = holdTtlSeconds(ttl, "7d");
-  warnOnce(unitWarning("ttl", ttl));
   const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
   const headers = { ...headersOf(context, secret).headers, "quorate-announcement": "true" };
   const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, { headers });

@@ -4,7 +4,7 @@ import { type Client, type Duration, type Hold, queueForLock, releaseLock, resum
 import { runUnderLock } from "../../client/locks/nested-locks.ts";
 import { checkCommitted, trackTxns } from "../../client/operations/uncommitted.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
-import { milliseconds } from "../../core/recipes/durations.ts";
+import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
 import { type ClientSource, type ReachOptions, REACH_OPTIONS, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
@@ -72,7 +72,7 @@ async function acquire(q: Client, lock: string, waitMs: number, options: Exclusi
   const join = (over: AbortSignal) => queueForLock(q, lock, { wait: 0, ttl: options.ttl, signal: over });
   const first = await callStore(q, options, join, { signal, cleansUp: true });
   if (first === undefined || "fence" in first) return first;
-  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: options.wait ?? waitMs, signal: over });
+  const resume = (over: AbortSignal) => resumeLock(q, lock, first.lease, { wait: withUnit(waitMs), signal: over });
   let found: Hold | typeof first | undefined = first;
   try {
     if (waitMs > 0) found = await callStore(q, options, resume, { signal, waitMs });

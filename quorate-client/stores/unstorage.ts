@@ -4,6 +4,8 @@ import { keepTrying } from "../../core/recipes/background-work.ts";
 import { type Names, checkPrefix, namesUnder } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";
 import { callListener } from "../../core/recipes/callbacks.ts";
+import { optionalMs } from "../../core/recipes/durations.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of `unstorageDriver`. */
 export interface UnstorageOptions {
@@ -43,27 +45,29 @@ export interface UnstorageDriver {
  * @param prefix the prefix of its keys, which must not be empty @throws QuorateError `badField`
  */
 export function unstorageDriver(client: Client, prefix: string, options: UnstorageOptions = {}): UnstorageDriver {
+  refuseUnknown("unstorageDriver", options, ["ttl", "onError"]);
   return createDriver(() => client, checkPrefix(prefix), options);
 }
 
 /**
  * The default export, which Nitro calls for a mount such as `{ driver: "quorate-client/unstorage", base: "cache/" }`. It reads
- * `QUORATE_URL` and `QUORATE_TOKEN` on first use, so a build needs neither.
+ * `QUORATE_URL` and `QUORATE_TOKEN` on first use, so a build needs neither. Nitro adds members of its own to the mount.
  * @throws QuorateError `badField`
  */
 export function nitroDriver({ base, ttl }: NitroDriverOptions): UnstorageDriver {
   let client: Client | undefined;
-  const duration = typeof ttl === "number" && !isForever(ttl) ? `${ttl}s` : ttl;
-  return createDriver(() => (client ??= fromEnv()), checkPrefix(base, "base"), { ttl: ttl ? duration : undefined });
+  const duration = typeof ttl === "number" ? `${ttl}s` : ttl;
+  return createDriver(() => (client ??= fromEnv()), checkPrefix(base, "base"), { ttl: ttl && !isForever(ttl) ? duration : undefined });
 }
 
 export default nitroDriver;
 
-function isForever(ttl: Duration | undefined): boolean {
+function isForever(ttl: number | string | undefined): boolean {
   return ttl === -1 || ttl === Infinity;
 }
 
 function createDriver(client: () => Client, prefix: string, options: UnstorageOptions): UnstorageDriver {
+  optionalMs(options.ttl, "ttl");
   const keys = (): Keys<string> => client().keys(prefix);
   const watches = new Set<AbortController>();
   return {
@@ -71,7 +75,7 @@ function createDriver(client: () => Client, prefix: string, options: UnstorageOp
     hasItem: async (key) => (await keys().get(key)) !== null,
     getItem: async (key) => (await keys().get(key))?.value ?? null,
     setItem: async (key, value, { ttl } = {}) => {
-      if (isForever(ttl || options.ttl)) await keys().put(key, value);
+      if (isForever(ttl)) await keys().put(key, value);
       else if (ttl) await putExpiring(keys(), key, value, ttl * 1_000);
       else await keys().put(key, value, { ttl: options.ttl });
     },

@@ -23,6 +23,7 @@ import { type HostWithLeasePolicy, type SharedLease, isShorterLease, sharedLease
 import { objectIn, storedIn } from "../stored.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { planWrite } from "../plan-write.ts";
+import { receivedMs, withUnit } from "../durations.ts";
 
 const KIND = "limits";
 /** How long a client that runs this recipe itself competes with others, unless it has a deadline. */
@@ -337,7 +338,12 @@ export function arrivalIn(kv: KeyValue | undefined): Usage | undefined {
 /** Parses the key of a rule. @throws QuorateError `conflict` if there is none */
 export function rateIn(kv: KeyValue | undefined): Rate {
   if (kv === undefined) throw errConflict("this limit has no rule: set one, or send one with the request");
-  return rateOf(storedIn<{ limit: number; per: number; burst: number }>(kv, "the data of a limit", ["limit", "per", "burst"]));
+  const { limit, per, burst } = storedIn<{ limit: number; per: number; burst: number }>(kv, "the data of a limit", [
+    "limit",
+    "per",
+    "burst",
+  ]);
+  return rateOf({ limit, per: withUnit(receivedMs(per, "per")), burst });
 }
 
 /** @throws QuorateError `badField` unless it is a whole number above 0 */

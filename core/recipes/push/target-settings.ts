@@ -3,6 +3,7 @@ import { errBadField } from "../../errors.ts";
 import { rateOf } from "../counters/gcra.ts";
 import { segmentOf } from "../names.ts";
 import type { Destination } from "./outbound-port.ts";
+import { withUnit } from "../durations.ts";
 
 export const TIMEOUT_MS_MAX = 3_600_000;
 export const CONCURRENCY_MAX = 1_000;
@@ -52,7 +53,7 @@ export function checkedSettings(settings: TargetSettings): TargetSettings {
     throw errBadField("backoff.max", "backoff.max: must be from backoff.min to 7d");
   if (contentType !== undefined && !matches(contentType, /^[\x20-\x7e]{1,200}$/))
     throw errBadField("contentType", "contentType: must have 1 to 200 printable ASCII characters");
-  const checked = rate === undefined ? undefined : rateOf({ limit: rate?.limit, per: rate?.perMs });
+  const checked = rate === undefined ? undefined : rateOf({ limit: rate?.limit, per: withUnit(rate?.perMs) });
   return {
     url,
     service,

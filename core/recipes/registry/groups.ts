@@ -18,7 +18,6 @@ import { whenAborted } from "../when-aborted.ts";
 import { untilState } from "../until-state.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { FOLLOW_OPTIONS, READ_OPTIONS, WAIT_OPTIONS } from "./option-names.ts";
-import { unitWarning } from "../unit-warning.ts";
 
 const KIND = "groups";
 
@@ -87,7 +86,6 @@ export async function* watchGroup(
   refuseUnknown("group.watch", given, ["stableFor", ...FOLLOW_OPTIONS]);
   const { stableFor, ...options } = given;
   if (stableFor === undefined) return yield* rawViews(context, name, options);
-  context.host.warn?.(unitWarning("stableFor", stableFor));
   const stableMs = milliseconds(stableFor, "stableFor");
   const scope = openScope(context.host, [options.signal]);
   try {

@@ -19,7 +19,6 @@ import { isOutOfSubrequests, isTransient, isUnknown, jittered, withRetries } fro
 import { whyNotRenewed } from "./late-renewal.ts";
 import { randomLease } from "./random-lease.ts";
 import { abortQuietly, whenAborted } from "../when-aborted.ts";
-import { unitWarning } from "../unit-warning.ts";
 
 export { randomLease };
 
@@ -393,7 +392,6 @@ export function leaseFor(
   longest?: LongestTtl,
 ): SessionJson {
   if (session !== undefined) return session.toJSON();
-  context.host.warn?.(unitWarning("ttl", ttl));
   return { lease: id === undefined ? randomLease(context) : checkLease(id), ttlSeconds: holdTtlSeconds(ttl, longest) };
 }
 

@@ -10,6 +10,7 @@ import { durationField, nameParam } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
 import { GROUPS } from "./operation-groups.ts";
+import { withUnit } from "../../../recipes/durations.ts";
 
 const PATH = "/v1/limits/{name}/{subject}";
 const params = z.object({ name: nameParam, subject: nameParam });
@@ -63,7 +64,7 @@ export const limitSubjectOperations = [read, reset] as const;
 
 /** The rule in a query; undefined if it has none. @throws QuorateError badField if it is incomplete */
 export function ruleInQuery({ limit, per, burst }: Partial<Record<"limit" | "per" | "burst", number | undefined>>): Rule | undefined {
-  if (limit !== undefined && per !== undefined) return { limit, per, burst };
+  if (limit !== undefined && per !== undefined) return { limit, per: withUnit(per), burst };
   if ((limit ?? per ?? burst) === undefined) return undefined;
   const missing = limit === undefined ? "limit" : "per";
   throw errBadField(missing, `${missing}: is required for a rule in the query`);

@@ -9,6 +9,7 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Rate } from "../../../recipes/counters/gcra.ts";
 import { type Demand, type TakePolicy, type Taken, type Verdict, takeAll, takeOne } from "../../../recipes/counters/limit.ts";
 import { type SharedWrite, SharedWrites, type Sharing, recordsOf } from "./shared-writes.ts";
+import { withUnit } from "../../../recipes/durations.ts";
 
 /** The options of a decision. */
 export interface TakeTerms extends Demand, Sharing, Pick<TakePolicy, "mayOverride"> {
@@ -42,7 +43,7 @@ async function decideAll(name: string, subject: string, batch: Batch): Promise<v
   const { item, resolve: resolveFirst } = batch[0]!;
   const { n, reserve, rate, idempotencyKey, mayOverride } = item.terms;
   if (idempotencyKey !== undefined) {
-    const rule = rate && { limit: rate.limit, per: rate.perMs, burst: rate.burst };
+    const rule = rate && { limit: rate.limit, per: withUnit(rate.perMs), burst: rate.burst };
     return resolveFirst(await takeOne(item.context, name, subject, { n, reserve, rule, idempotencyKey }, { mayOverride }));
   }
   const demands = batch.map((one) => one.item.terms);

@@ -17,6 +17,7 @@ import { LimitTakes, takenIn } from "./limit-takes.ts";
 import { ruleInQuery } from "./limit-subjects.ts";
 import { competesWithPeers, sharingOf } from "./shared-writes.ts";
 import { GROUPS } from "./operation-groups.ts";
+import { withUnit } from "../../../recipes/durations.ts";
 
 const params = z.object({ name: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1));
@@ -117,7 +118,7 @@ const setRule = operation("PUT", "/v1/limits/{name}/.rule", () => ({
   body: ruleIn,
   replies: { 200: { description: "The rule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async ({ params: { name }, body, context, signal }) => {
-    const { revision } = await setLimit(context, name, body, { signal });
+    const { revision } = await setLimit(context, name, { ...body, per: withUnit(body.per) }, { signal });
     return ruleSetReply(revision);
   },
   replay: (_, recorded) => ruleSetReply(declaredAt(recorded)),

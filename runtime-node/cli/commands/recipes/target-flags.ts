@@ -117,11 +117,11 @@ async function readSecretFile(path: string): Promise<Buffer> {
   return readFile(path);
 }
 
-function rateOf(text: string, flag: string): { readonly limit: number; readonly per: number } {
+function rateOf(text: string, flag: string): { readonly limit: number; readonly per: string } {
   const [, limit, per] = /^(\d+)\/(.+)$/.exec(text) ?? [];
   if (limit === undefined || per === undefined)
     throw new CommandError(`${flag} is ${JSON.stringify(text)}; expected a number and a period, such as 100/1m`, EXIT.usage);
-  return { limit: wholeOf(limit, flag), per: durationOf(/^[a-z]+$/.test(per) ? `1${per}` : per, `the period of ${flag}`) };
+  return { limit: wholeOf(limit, flag), per: withUnit(durationOf(/^[a-z]+$/.test(per) ? `1${per}` : per, `the period of ${flag}`)) };
 }
 
 function optional<T>(text: string | undefined, parse: (text: string, flag: string) => T, flag: string): T | undefined {

@@ -15,6 +15,7 @@ import { type ClientCommand, durationOf, newCommand, onCluster } from "../../cli
 import { NotFoundError } from "../../exit-codes.ts";
 import { type SecretFlags, type TargetFlags, errDestination, secretOf, targetOf, withSecretFlag, withTargetFlags } from "./target-flags.ts";
 import { destinationOf, shownAttempts, shownLine, shownRows, shownTarget, stateOf, targetJson } from "./target-output.ts";
+import { withUnit } from "../../../../core/recipes/durations.ts";
 
 export function command(): Command {
   const group = newCommand("target", "push the messages of a queue to a URL or a service", [
@@ -98,7 +99,10 @@ function rotate(): Command {
     .withNotes("Without --secret-file, the new secret is random. With it, the secret is not printed.")
     .option("--keep <DURATION>", "time for which the old secret also signs (default: 24h)");
   return onCluster<SecretFlags & { readonly keep?: string }>(withSecretFlag(command), async ({ cluster, print }, [queue], flags) => {
-    const change = { keep: flags.keep === undefined ? undefined : durationOf(flags.keep, "--keep"), secret: await secretOf(flags) };
+    const change = {
+      keep: flags.keep === undefined ? undefined : withUnit(durationOf(flags.keep, "--keep")),
+      secret: await secretOf(flags),
+    };
     const secret = await rotateSecret(cluster.client(), queue!, change);
     print.show(change.secret === undefined ? shownLine(secret, { secret }) : shownLine(`Secret of ${queue} replaced`, { queue }));
   });

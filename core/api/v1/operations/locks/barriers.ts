@@ -19,6 +19,7 @@ import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
 import { GROUPS } from "../operation-groups.ts";
+import { withUnit } from "../../../../recipes/durations.ts";
 
 const barrierOut = z.object({
   closed: z.int().nullable().describe("Revision at which the barrier was closed; null if it is open."),
@@ -75,7 +76,7 @@ const wait = operation("GET", "/v1/barriers/{name}", () => ({
   replies: { 200: { description: "The barrier is open.", schema: barrierOut, events: { closed: barrierOut, open: barrierOut } } },
   handle: async ({ context, params, query, signal, request, services }) => {
     if (wantsEvents(request)) return eventStream(services, (until) => changes(context, params.name, until));
-    await waitAtBarrier(context, params.name, { wait: query.wait ?? 0, closed: query.closed, signal });
+    await waitAtBarrier(context, params.name, { wait: withUnit(query.wait ?? 0), closed: query.closed, signal });
     const { closed, revision } = await barrierState(context, params.name, { signal });
     return json(200, { closed }, revision);
   },
@@ -122,7 +123,8 @@ const enter = operation("POST", "/v1/rendezvous/{name}", () => ({
   },
   handle: async ({ context, params: { name }, query, signal, request, services }) => {
     const arrivedMs = context.host.monotonicMs();
-    const { parties, ttl, id, wait, leave: leaves } = query;
+    const { parties, ttl, id, leave: leaves } = query;
+    const wait = withUnit(query.wait);
     if (wantsEvents(request)) {
       return eventStream(services, (until) =>
         readyEvent(context, name, () => enterRendezvous(context, name, parties, { ttl, id, wait, signal: until })),
@@ -176,7 +178,7 @@ const leave = operation("DELETE", "/v1/rendezvous/{name}/{ticket}", () => ({
   handle: async ({ context, params: { name, ticket }, query, signal }) => {
     const [generation, lease] = ticket.split(".") as [string, string];
     try {
-      await leaveRound(context, name, { generation: Number(generation), lease }, { wait: query.wait ?? 0, signal }, !query.keep);
+      await leaveRound(context, name, { generation: Number(generation), lease }, { wait: withUnit(query.wait ?? 0), signal }, !query.keep);
     } catch (error) {
       if (!isQuorateError(error) || error.reason !== "held") throw error;
       return json(202, { members: await rendezvousMembers(context, name, Number(generation)) });

@@ -18,6 +18,7 @@ import { type Call, type RecordedWrite, type ReplyDoc, operation } from "../../f
 import { empty, json } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents } from "../../framework/waiting.ts";
 import { GROUPS, type GroupName } from "../operation-groups.ts";
+import { type Duration, withUnit } from "../../../../recipes/durations.ts";
 
 export const namedParams = z.object({ name: nameParam });
 export const leasedParams = z.object({ name: nameParam, lease: leaseParam });
@@ -91,7 +92,7 @@ interface Options extends CallOptions {
   readonly ttl: string | undefined;
   readonly id: LeaseId | undefined;
   readonly owner: string | undefined;
-  readonly wait: number | undefined;
+  readonly wait: Duration | undefined;
 }
 
 export interface Acquisition {
@@ -111,7 +112,8 @@ export async function acquireReply(
 ): Promise<ApiReply> {
   const { query, context, services } = call;
   const arrivedMs = context.host.monotonicMs();
-  const { ttl, id, owner, wait } = query;
+  const { ttl, id, owner } = query;
+  const wait = query.wait === 0 ? 0 : withUnit(query.wait);
   if (!services.scheduler.tryRun("waiter")) await services.scheduler.yield("waiter", "acquire");
   const acquireInStream = (signal: AbortSignal): Promise<Hold> =>
     acquire({ ttl, id, owner, wait, signal }).catch((error: unknown) => {
@@ -222,7 +224,7 @@ export function pollOperation<Kind extends GroupName, Rest extends string = "">(
     replies: pollReplies,
     handle: async ({ context, params: { name, lease }, query: { wait = 0 }, signal }) => {
       const arrivedMs = context.host.monotonicMs();
-      return heldReply(200, await resume(context, name, lease, { wait, signal }), arrivedMs);
+      return heldReply(200, await resume(context, name, lease, { wait: withUnit(wait), signal }), arrivedMs);
     },
   }));
 }

@@ -38,6 +38,7 @@ import { empty, json } from "../../framework/reply.ts";
 import { wantsEvents } from "../../framework/waiting.ts";
 import { GRANT_CODEC, holdWithValuesOut, prepareRead, readParam } from "./lock-reads.ts";
 import { GROUPS } from "../operation-groups.ts";
+import { withUnit } from "../../../../recipes/durations.ts";
 
 const lockEntryOut = entryOut.extend({ since: z.number().nullable().describe("In milliseconds since 1970.") });
 
@@ -136,7 +137,7 @@ const poll = operation("POST", "/v1/locks/{name}/{lease}", () => ({
     const { context, params, query, signal } = call;
     const arrivedMs = context.host.monotonicMs();
     const reply = query.read ? await prepareRead(call, params.lease) : heldReply;
-    return reply(200, await resumeLock(context, params.name, params.lease, { wait: query.wait ?? 0, signal }), arrivedMs);
+    return reply(200, await resumeLock(context, params.name, params.lease, { wait: withUnit(query.wait ?? 0), signal }), arrivedMs);
   },
 }));
 

@@ -19,6 +19,7 @@ import {
 } from "./registries.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 import { GROUPS } from "../operation-groups.ts";
+import { withUnit } from "../../../../recipes/durations.ts";
 
 const memberOut = z.object({
   id: z.string(),
@@ -97,7 +98,7 @@ async function* events(
   after: number | undefined,
   signal: AbortSignal,
 ): AsyncGenerator<ServerEvent> {
-  for await (const step of watchGroup(context, name, { stableFor, after, signal })) {
+  for await (const step of watchGroup(context, name, { stableFor: withUnit(stableFor), after, signal })) {
     if (step.changes === null) yield { event: "view", id: step.revision, data: viewToJson(step) };
     else {
       // Only the last event of a revision has its ID. A client that resumes after an earlier one gets the whole revision again and loses
