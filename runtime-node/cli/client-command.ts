@@ -7,7 +7,7 @@ import { type QuorateError, isQuorateError, isReason } from "../../core/errors.t
 import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { printError } from "../visible-text.ts";
-import { type ClientSettings, type GivenSettings, readClientSettings } from "./connection/client-settings.ts";
+import { type ClientSettings, DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "./connection/client-settings.ts";
 import { Cluster, type StatusReply } from "./connection/cluster.ts";
 import { contextValues } from "./connection/contexts.ts";
 import { callEach } from "./connection/each-endpoint.ts";
@@ -118,6 +118,13 @@ export function settingsOf(command: Command, defaultEndpoint?: string): ClientSe
   const flags = command.optsWithGlobals<GivenSettings>();
   const named = typeof flags.context === "string" ? flags.context : undefined;
   return readClientSettings(flags, process.env, contextValues(named, process.env), defaultEndpoint);
+}
+
+/** Like `settingsOf`, for a command that connects to no store, and therefore needs no address. */
+export function outputSettingsOf(command: Command): ClientSettings {
+  const flags = command.optsWithGlobals<GivenSettings>();
+  const named = typeof flags.context === "string" ? flags.context : undefined;
+  return readClientSettings({ ...flags, endpoints: DEFAULT_ENDPOINT }, process.env, contextValues(named, process.env));
 }
 
 /**

@@ -40,10 +40,20 @@ test("QUORATE_URL never redirects an address, a context or other credentials", (
   const app = { QUORATE_URL: "https://a" };
   expect(readClientSettings({}, { ...app, QUORATE_ENDPOINTS: "v:1" }).endpoints).toEqual(["v:1"]);
   for (const given of [{ user: "root:pw" }, { token: "t" }, { cert: "c", key: "k" }]) {
-    expect(readClientSettings(given, app).endpoints).toEqual(["127.0.0.1:2379"]);
-    expect(readClientSettings({}, app, given).endpoints).toEqual(["127.0.0.1:2379"]);
+    expect(() => readClientSettings(given, app)).toThrow(/^QUORATE_URL is not used .* would go to 127.0.0.1:2379/);
+    expect(() => readClientSettings({}, app, given)).toThrow("QUORATE_URL is not used");
   }
-  expect(readClientSettings({}, app, {}).endpoints).toEqual(["127.0.0.1:2379"]);
+  expect(() => readClientSettings({}, app, { endpoints: "c:1" })).toThrow("would go to c:1");
+  expect(readClientSettings({ context: "c" }, app, { endpoints: "c:1" }).endpoints).toEqual(["c:1"]);
+  expect(readClientSettings({ user: "root:pw" }, { QUORATE_URL: "http://localhost:2379" }).endpoints).toEqual(["127.0.0.1:2379"]);
+});
+
+test("a command does not fall back to the default address while ETCDCTL_ENDPOINTS names another", () => {
+  const etcd = { ETCDCTL_ENDPOINTS: "old:2379" };
+  expect(() => readClientSettings({}, etcd)).toThrow("ETCDCTL_ENDPOINTS is only for etcdctl");
+  expect(readClientSettings({ endpoints: "new" }, etcd).endpoints).toEqual(["new"]);
+  expect(readClientSettings({}, { ...etcd, QUORATE_URL: "http://new:1" }).endpoints).toEqual(["http://new:1"]);
+  expect(readClientSettings({}, { ETCDCTL_ENDPOINTS: "http://127.0.0.1:2379" }).endpoints).toEqual(["127.0.0.1:2379"]);
 });
 
 test.each([

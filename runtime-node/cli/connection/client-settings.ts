@@ -35,7 +35,7 @@ const ROWS = {
     flags: "--endpoints <URLS>",
     variable: "QUORATE_ENDPOINTS",
     description:
-      "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH; a URL without a port or path uses 2379 if that is reachable, and otherwise a store on 443 or 80; QUORATE_URL is the fallback unless a context or credentials other than QUORATE_TOKEN are given (default: 127.0.0.1:2379)",
+      "addresses of the members, separated by commas: HOST, HOST:PORT, URLs or unix://PATH; a URL without a port or path uses 2379 if that is reachable, and otherwise a store on 443 or 80; QUORATE_URL is the fallback, but only with QUORATE_TOKEN or without credentials (default: 127.0.0.1:2379)",
   },
   user: {
     flags: "--user <NAME[:PASSWORD]>",
@@ -94,6 +94,9 @@ export interface ClientSettings {
 export const DEFAULT_PORT = 2379;
 export const DEFAULT_ENDPOINT = `127.0.0.1:${DEFAULT_PORT}`;
 
+/** The rank of a value from the context, after flags and variables. */
+const CONTEXT_RANK = 2;
+
 /** Flags for etcdctl's gRPC connections. They are accepted without effect, so that existing scripts keep working. */
 const WITHOUT_EFFECT = ["--keepalive-time <DURATION>", "--keepalive-timeout <DURATION>", "--insecure-transport", "--debug"] as const;
 
@@ -149,14 +152,18 @@ export function readClientSettings(
   const [cacert, cert] = [text("cacert"), text("cert")];
   const insecureSkipTlsVerify = (flags.insecureSkipTlsVerify ?? context["insecureSkipTlsVerify"]) === true;
   const secure = isSecure({ cacert, cert, insecureSkipTlsVerify });
-  // QUORATE_URL belongs with QUORATE_TOKEN. A context or other credentials were meant for the default endpoint, and must not go elsewhere.
+  // QUORATE_URL belongs with QUORATE_TOKEN. A context or other credentials may be meant for another store, and must not go there.
   const hasOwnSettings = context !== NO_CONTEXT || [text("user"), text("tokenFile"), flags.token, cert].some((one) => one !== undefined);
-  const endpoints = (text("endpoints") ?? (hasOwnSettings ? undefined : readAppUrls(environment)) ?? defaultEndpoint)
+  const ofApp = hasOwnSettings || text("endpoints") !== undefined ? undefined : readAppUrls(environment);
+  const endpoints = (text("endpoints") ?? ofApp ?? defaultEndpoint)
     .split(",")
     .map((one) => one.trim())
     .filter((one) => one !== "");
   if (endpoints.length === 0 || endpoints.some((one) => !isAddress(one, secure)))
     refuse("endpoints", "http://HOST:PORT, HOST:PORT or unix://PATH, separated by commas");
+  // The current context is as implicit as the default address.
+  const isNamed = text("endpoints") !== undefined && (text("context") !== undefined || valuesOf("endpoints")[0]!.rank < CONTEXT_RANK);
+  if (!isNamed && ofApp === undefined) refuseOtherAddress(environment, endpoints, secure);
   const { login, ...chosen } = chooseCredentials({
     user: valuesOf("user"),
     password: valuesOf("password"),
@@ -179,6 +186,26 @@ export function readClientSettings(
     writeOut: writeOut as Format,
     hex: flags.hex === true,
   };
+}
+
+/**
+ * A command must not act on one store while a variable names another. It does not follow `ETCDCTL_ENDPOINTS` either, which names the old
+ * cluster during a migration.
+ * @param fallback the endpoints that the command would use
+ * @throws CommandError
+ */
+function refuseOtherAddress(environment: Readonly<Record<string, string | undefined>>, fallback: readonly string[], secure: boolean): void {
+  const urlsOf = (endpoints: readonly string[]): string[] =>
+    endpoints.map((one) => urlOf(one.trim(), secure).replace("//localhost:", "//127.0.0.1:"));
+  const variables = [
+    ["QUORATE_URL", readAppUrls(environment), "is not used with a context or with credentials other than QUORATE_TOKEN"],
+    ["ETCDCTL_ENDPOINTS", withoutQuotes(environment["ETCDCTL_ENDPOINTS"]?.trim() ?? ""), "is only for etcdctl"],
+  ] as const;
+  for (const [name, named, why] of variables) {
+    if (!named || urlsOf(fallback).every((url) => urlsOf(named.split(",")).includes(url))) continue;
+    const remedy = `choose the store with --endpoints, QUORATE_ENDPOINTS or --context, or unset ${name}`;
+    throw new CommandError(`${name} ${why}, so the command would go to ${fallback.join(",")} instead: ${remedy}`, EXIT.usage);
+  }
 }
 
 /**

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { checkHeader } from "../../../../core/recipes/push/target-access.ts";
 import { printError } from "../../../visible-text.ts";
-import { newCommand, reportErrors, settingsOf } from "../../client-command.ts";
+import { newCommand, reportErrors, outputSettingsOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { Printer } from "../../output/printer.ts";
 import { readEnvFile } from "./env-file.ts";
@@ -27,7 +27,7 @@ export function syncCommand(): Command {
     (header: string, earlier: string[] | undefined) => [...(earlier ?? []), header],
   );
   command.withNotes("The app contacts the store with its own variables, so the flags that connect to a store have no effect.");
-  return command.action((url: string, flags: SyncFlags) => reportErrors(() => sync(new Printer(settingsOf(command)), url, flags)));
+  return command.action((url: string, flags: SyncFlags) => reportErrors(() => sync(new Printer(outputSettingsOf(command)), url, flags)));
 }
 
 async function sync(print: Printer, url: string, { from, move, header }: SyncFlags): Promise<void> {

@@ -1,7 +1,7 @@
 /** `quorate context`: saves the connection settings of clusters under names. */
 import type { Command } from "commander";
 import { newCommand, reportErrors } from "../../client-command.ts";
-import { type GivenSettings, readClientSettings } from "../../connection/client-settings.ts";
+import { DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "../../connection/client-settings.ts";
 import { type ContextValues, asStored, readContexts, unknownContext, writeContexts } from "../../connection/contexts.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { Printer } from "../../output/printer.ts";
@@ -59,7 +59,7 @@ function list(): Command {
       endpoints: String(endpoints),
       user: String(user).replace(/:.*/s, ""),
     }));
-    new Printer(readClientSettings({ ...(given.writeOut === undefined ? {} : { writeOut: given.writeOut }) }, process.env)).show({
+    new Printer(readClientSettings({ writeOut: given.writeOut, endpoints: DEFAULT_ENDPOINT }, process.env)).show({
       simple: () => rows.map(({ name, used, endpoints }) => `${used ? "*" : " "} ${name} ${endpoints}\n`).join(""),
       json: () => rows,
       table: () => ({
