@@ -20,8 +20,6 @@ import { leaseFacts, ownFacts } from "./cluster/member-facts.ts";
 import { consensusOf } from "./cluster/own-consensus.ts";
 import { refuseOtherDirectory } from "./cluster/own-directory.ts";
 import { compactionPolicy } from "./config/config.ts";
-import { recordNoExemptions } from "./config/exemptions.ts";
-import { memberDataIn } from "./config/member-directory.ts";
 import { MemberFileSystem } from "./member-files.ts";
 import type { Settings } from "./config/settings.ts";
 import { sharedSettingsOf } from "./config/shared-settings.ts";
@@ -64,8 +62,6 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   const tracing = await openTracing(settings, onNotice);
   cleanup.defer(() => tracing.close());
 
-  // Before the first data, which would otherwise pass for that of release 0.8 after a failed start.
-  if (memberDataIn(directory) === "absent") await recordNoExemptions(fileSystem, directory);
   const storage = new FileLogStorage({ directory, fileSystem, trustsCopies: settings["trust-copied-data"] });
   /** Set when the ports are known. */
   let clientUrls: readonly string[] | null = null;

@@ -243,12 +243,11 @@ describe("a server", () => {
     expect(server.output()).not.toContain("--data-dir");
   });
 
-  test("reads settings from the environment, and warns about unknown variables", async () => {
-    const server = await start({ env: { QUORATE_MAX_TXN_OPS: "1", QUORATE_DATADIR: "x" } });
+  test("reads settings from the environment", async () => {
+    const server = await start({ env: { QUORATE_MAX_TXN_OPS: "1" } });
     const operation = { request_range: { key: "YQ==" } };
     const reply = await fetch(`${server.url}/v3/kv/txn`, { method: "POST", body: JSON.stringify({ success: [operation, operation] }) });
     expect(await reply.text()).toContain("too many operations");
-    expect(server.output()).toContain("QUORATE_DATADIR is not a setting and is ignored; did you mean QUORATE_DATA_DIR?");
   });
 
   test("returns 404 for v2 if it is disabled", async () => {

@@ -12,9 +12,10 @@ const { existsSync } = await builtin("node:fs");
 const inRepository = existsSync(new URL("main.ts", import.meta.url));
 const [major, minor] = process.versions.node.split(".").map(Number);
 const isBefore = (otherMajor, otherMinor) => major < otherMajor || (major === otherMajor && minor < otherMinor);
-const mismatch = () => `quorate needs ${REQUIRED}, but this is ${process.versions.node} (${process.execPath}).`;
-if (isBefore(22, 18)) {
-  console.error(mismatch());
+const isNode = process.versions.deno === undefined && process.versions.bun === undefined;
+// Node 23 to 24.2 lacks features that 22.18 has. Deno and Bun report such versions, but have the features.
+if (isBefore(22, 18) || (isNode && major > 22 && isBefore(24, 3))) {
+  console.error(`quorate needs ${REQUIRED}, but this is ${process.versions.node} (${process.execPath}).`);
   console.error(
     inRepository
       ? "Use npx quorate, which runs on the version that npm ci has installed."
@@ -25,11 +26,6 @@ if (isBefore(22, 18)) {
 
 const { useOneArena } = await import("./one-arena.js");
 useOneArena();
-
-// These versions lack features that 22.18 has. Releases before 0.7 accepted them, so they are not refused.
-const isUnsupported = major > 22 && isBefore(24, 3);
-const isNode = process.versions.deno === undefined && process.versions.bun === undefined;
-if (isNode && isUnsupported) console.error(`Warning: ${mismatch()}`);
 
 const { enableCompileCache } = await builtin("node:module");
 enableCompileCache?.(); // Deno lacks it, and caches compiled code by itself

@@ -8,13 +8,11 @@ import { IDENTITY_NAME } from "../adapters/file-storage/identity-file.ts";
 import { disableErrorStacks, isQuorateError } from "../core/errors.ts";
 import { emptyStartLines } from "./cluster/empty-start.ts";
 import { ConfigError } from "./config/config-error.ts";
-import { type MemberSettings, unknownVariableWarnings } from "./config/config.ts";
-import { recordExemptions } from "./config/exemptions.ts";
+import type { MemberSettings } from "./config/config.ts";
 import { hasIdentity } from "./config/member-directory.ts";
 import { settingsLog } from "./config/settings-log.ts";
 import { isConnectionError } from "../adapters/node-http/connections/connection-errors.ts";
 import { hostOf } from "./host.ts";
-import { EXEMPTIONS_FILE } from "./snapshot/directory-swap.ts";
 import { LogOutputs } from "./observability/log-outputs.ts";
 import { type Logger, changeLogLevel, createLogger } from "./observability/logger.ts";
 import { packageCommit, packageVersion } from "./package-version.ts";
@@ -39,24 +37,9 @@ const REFRESH_MS = 10_000;
 /**
  * Runs a member until a signal or a failure ends the process.
  * @param reread reads the current settings again, for SIGHUP; throws ConfigError
- * @param fallback provides other settings, with which to try again if the start fails
  * @throws ConfigError for invalid settings, before anything is started
  */
-export async function serve(
-  resolved: MemberSettings,
-  reread: () => MemberSettings,
-  fallback?: (problem: string) => MemberSettings,
-): Promise<void> {
-  try {
-    await runMember(resolved, reread, fallback !== undefined);
-  } catch (error) {
-    if (!(error instanceof ConfigError) || fallback === undefined) throw error;
-    await runMember(fallback(error.message), reread, false);
-  }
-}
-
-/** See `serve`. @param hasFallback report every failed start as a ConfigError, instead of ending the process */
-async function runMember(resolved: MemberSettings, reread: () => MemberSettings, hasFallback: boolean): Promise<void> {
+export async function serve(resolved: MemberSettings, reread: () => MemberSettings): Promise<void> {
   const { settings } = resolved;
   limitYoungGeneration();
   disableErrorStacks();
@@ -66,7 +49,6 @@ async function runMember(resolved: MemberSettings, reread: () => MemberSettings,
   const logger = createLogger(settings["log-level"], isPlain, settings["log-outputs"].join() === "default" ? undefined : outputs);
   exitOnBugs(logger);
   for (const { level, message } of settingsLog(resolved)) logger[level](message);
-  for (const warning of unknownVariableWarnings(process.env)) logger.warn(warning);
   // Joining can wait indefinitely, and the first process of a container ignores signals that have no handler.
   const abandonStart = (): never => process.exit(0);
   if (settings.join !== undefined) process.on("SIGTERM", abandonStart).on("SIGINT", abandonStart);
@@ -86,11 +68,9 @@ async function runMember(resolved: MemberSettings, reread: () => MemberSettings,
     // The next start finds data, and cannot tell that the member has started empty.
     if (hasIdentity(settings["data-dir"])) for (const { level, message } of emptyStart) logger[level](message);
     if (error instanceof ConfigError) throw error;
-    if (hasFallback) throw new ConfigError(explain(error, settings));
     logger.fatal({ failure: plain(error) }, explain(error, settings));
     process.exit(1);
   }
-  endExemptions(server.dataDirectory, resolved, logger);
   for (const { level, message } of emptyStart) logger[level](message);
   const refresh = (): void => {
     outputs.reopen();
@@ -130,18 +110,6 @@ async function runMember(resolved: MemberSettings, reread: () => MemberSettings,
   });
   // Otherwise it is written at a normal exit only, and a member that is always killed starts slowly each time.
   module.flushCompileCache?.();
-}
-
-/** From now on, the member may ignore only the settings that it has ignored at this start. */
-function endExemptions(directory: string, { ignored }: MemberSettings, logger: Logger): void {
-  const path = join(directory, EXEMPTIONS_FILE);
-  try {
-    recordExemptions(directory, [...ignored.keys()]);
-  } catch (error) {
-    logger.warn(
-      `cannot write ${path}, so the next start may ignore settings of etcd instead of refusing them: ${(error as Error).message}`,
-    );
-  }
 }
 
 /** Returns a function that applies changed settings. It applies the log level, and logs which other changes need a restart. */

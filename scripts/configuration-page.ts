@@ -30,7 +30,7 @@ client-transport-security: { cert-file: /etc/quorate/server.pem, key-file: /etc/
 \`\`\`
 
 - etcd ignores all flags and variables if it has a file, but Quorate does not. The file in \`ETCD_CONFIG_FILE\` overrides the other \`ETCD_\` variables, and each conflict is logged. The start is refused if an \`ETCD_\` variable would lift a file's demand for certificates, or if one of the two names an empty directory in place of the other's data. With \`ETCD_CONFIG_FILE\`, that also holds for flags and the default directory, and the mode and retention of compaction must come from one place.
-- Unlike in etcd, an unknown name is refused, because it may be a misspelled rule for access. An unknown variable is logged.
+- Unlike in etcd, an unknown name is refused, because it may be a misspelled rule for access. So is an unknown variable that begins with \`QUORATE_\` or \`ETCD_\`, except for those of clients and those that Kubernetes sets for a Service.
 - \`quorate serve --print-config\` prints the settings as such a file.
 - SIGHUP reloads the file and the certificates. A new \`log-level\` applies at once, other settings after a restart. An invalid file changes nothing, and an empty one is invalid.
 `;
@@ -38,18 +38,6 @@ client-transport-security: { cert-file: /etc/quorate/server.pem, key-file: /etc/
 const OTHERS_HEAD = `## Other settings of etcd
 
 Each setting of etcd 3.4 to 3.7 that is not listed above is either refused or logged, in the same way as a flag, as a variable and in a file. An empty value counts as unset. Settings above that were experimental also keep their prefix \`experimental-\`.
-`;
-
-const EXEMPT = `### Members with older data
-
-Releases up to 0.8 ignored \`ETCD_CONFIG_FILE\` and the variables that are now refused. A member that has served clients under one of them still starts, and logs an error for everything that it ignores. Data from a failed first start or from a restore does not count.
-
-- It ignores the refused variables, and lines of that file with a refused or unknown name. Remove them.
-- It keeps its name, its data directory, its compaction, \`listen-client-http-urls\`, its [cluster](#cluster) and [peer TLS](#peer-tls) settings, and the values of its \`ETCD_\` variables. The rest of the file applies, including addresses and certificates for clients.
-- A variable of etcd can still lift the demand for certificates in \`--config-file\`. Remove one of the two.
-- If it cannot start with the file, it starts without it, so **access may be open**. Correct the file and restart the member. Once it has started with the file, it never starts without it.
-
-To apply the whole file, stop the member, move its data into the file's \`data-dir\`, remove the variables that contradict the file, and rename \`ETCD_CONFIG_FILE\` to \`QUORATE_CONFIG_FILE\`. In a cluster, first check that the file has the peer URLs that \`quorate member list\` shows.
 `;
 
 /** Value formats that are evident from the description, the default or the page's introduction. */
@@ -66,7 +54,7 @@ export function configurationPage(): string {
     parts.push(`## ${group}\n`, ...SETTING_NAMES.filter((name) => metaOf(name).group === group).map(line), "");
   }
   parts.push(OTHERS_HEAD, "### Refused\n", ...REFUSED.map(lineOfOthers), "");
-  parts.push("### Accepted without effect\n", ...WITHOUT_EFFECT.map(lineOfOthers), "", EXEMPT);
+  parts.push("### Accepted without effect\n", ...WITHOUT_EFFECT.map(lineOfOthers), "");
   return parts.join("\n");
 }
 

@@ -80,7 +80,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "adapters/node-http/{connections/connection-buffers,http-listener,http2-requests}.test.ts",
       "adapters/tcp-transport/tcp-transport.test.ts",
       "core/replica/quota-manager.test.ts",
-      "runtime-node/{first-start,held-streams,http-transports,keyspaces,namespaces,restart,server,unix-sockets}.test.ts",
+      "runtime-node/{held-streams,http-transports,keyspaces,namespaces,restart,server,unix-sockets}.test.ts",
       "runtime-node/{cli/commands/setup/init,config/trusted-issuers,process/memory,tls/revocation-check,tls/tls-files}.test.ts",
       "runtime-node/backup/{backup-settings,backup-source}.test.ts",
       "runtime-node/cluster/{join,join-mistakes,second-cluster}.test.ts",

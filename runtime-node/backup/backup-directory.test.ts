@@ -1,7 +1,6 @@
 /** What a member says about a directory that cannot keep backups. */
-import { mkdirSync, readdirSync, realpathSync, symlinkSync } from "node:fs";
+import { mkdirSync, realpathSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { Readable } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
@@ -34,13 +33,11 @@ test.each([
   expect(isPrivateTmp(path, ROOT + mounts)).toBe(expected);
 });
 
-test.skipIf(process.platform === "win32")("a backup fails where systemd would delete it, also behind a link", async () => {
+test.skipIf(process.platform === "win32")("a directory that systemd deletes is refused, also behind a link", async () => {
   const home = realpathSync(tempDir("backups"));
   const [directory, link] = [join(home, "tmp"), join(home, "link")];
   mkdirSync(directory);
   symlinkSync(directory, link);
-  const storage = await openBackupDirectory(link, "data", ROOT + mount(PRIVATE, directory));
-  await expect(storage.write("a.snap", Readable.from([]))).rejects.toThrow(/when the service stops.*\/var\/backups\/quorate/);
-  await expect(storage.list()).rejects.toThrow("when the service stops");
-  expect(readdirSync(directory)).toEqual([]);
+  const opening = openBackupDirectory(link, "data", ROOT + mount(PRIVATE, directory));
+  await expect(opening).rejects.toThrow(/when the service stops.*\/var\/backups\/quorate/);
 });

@@ -25,8 +25,11 @@ export async function openBackupDirectory(place: string, dataDirectory: string, 
     const remedy = remedyFor(error, directory, isService);
     throw new ConfigError(`--backup-to is ${directory}, which is not a writable directory: ${(error as Error).message}. ${remedy}`);
   }
-  const isTemporary = isService && isPrivateTmp(await realpath(directory), serviceMounts);
-  return isTemporary ? new PrivateTmpStorage(directory) : new DirectoryStorage(directory);
+  if (isService && isPrivateTmp(await realpath(directory), serviceMounts)) {
+    const remedy = "choose a directory outside /tmp and /var/tmp, such as /var/backups/quorate";
+    throw new ConfigError(`--backup-to is ${directory}, which systemd deletes when the service stops (PrivateTmp=): ${remedy}`);
+  }
+  return new DirectoryStorage(directory);
 }
 
 function remedyFor(error: unknown, directory: string, isService: boolean): string {
@@ -40,24 +43,5 @@ function remedyFor(error: unknown, directory: string, isService: boolean): strin
       return isService ? `${create}. A service with ProtectHome= needs a directory outside /home and /root` : create;
     default:
       return "Choose another directory";
-  }
-}
-
-/**
- * Fails every backup, so that the log and the alert report the mistake. The member is not refused, because releases before 0.8 started with
- * such a directory, and an upgrade must not stop it.
- */
-class PrivateTmpStorage extends DirectoryStorage {
-  override list(): Promise<never> {
-    return this.#refuse();
-  }
-
-  override write(): Promise<never> {
-    return this.#refuse();
-  }
-
-  #refuse(): Promise<never> {
-    const remedy = "set --backup-to to a directory outside /tmp and /var/tmp, such as /var/backups/quorate";
-    return Promise.reject(new Error(`systemd deletes ${this.locate()} when the service stops (PrivateTmp=): ${remedy}`));
   }
 }

@@ -77,6 +77,7 @@ test("the URL of a bucket follows from the settings and the variables of AWS", (
     new S3Client({ bucket, endpoint, region: undefined, environment: { ...KEYS, ...environment } }).url;
   expect(urlOf("b", {})).toBe("https://b.s3.us-east-1.amazonaws.com");
   expect(urlOf("b.c", { AWS_REGION: "eu-west-1" })).toBe("https://s3.eu-west-1.amazonaws.com/b.c");
+  expect(urlOf("b", { AWS_ENDPOINT_URL: "http://127.0.0.1:1", AWS_ENDPOINT_URL_S3: "http://127.0.0.1:3" })).toBe("http://127.0.0.1:3/b");
   expect(urlOf("b", { AWS_ENDPOINT_URL: "http://127.0.0.1:1/" })).toBe("http://127.0.0.1:1/b");
   expect(urlOf("b", { AWS_ENDPOINT_URL: "http://127.0.0.1:1" }, "http://127.0.0.1:2/s3")).toBe("http://127.0.0.1:2/s3/b");
 });

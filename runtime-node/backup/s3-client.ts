@@ -60,7 +60,7 @@ export class S3Client {
     const variable = (name: string): string | undefined => environment[name]?.trim() || undefined;
     const region = given.region ?? variable("AWS_REGION") ?? "us-east-1";
     if (!/^[\w-]+$/.test(region)) throw new ConfigError(`the S3 region is ${JSON.stringify(region)}; expected a name such as eu-west-1`);
-    const endpoint = given.endpoint ?? variable("AWS_ENDPOINT_URL");
+    const endpoint = given.endpoint ?? variable("AWS_ENDPOINT_URL_S3") ?? variable("AWS_ENDPOINT_URL");
     this.url = bucketUrl(bucket, region, endpoint);
     this.#bucket = bucket;
     this.#region = region;

@@ -5,7 +5,7 @@ import { type Command, Option } from "commander";
 export function addStorageFlags<C extends Command>(command: C): C {
   const endpoint = new Option(
     "--backup-s3-endpoint <URL>",
-    "address of an S3-compatible service (default: AWS_ENDPOINT_URL, or Amazon S3)",
+    "address of an S3-compatible service (default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3)",
   );
   const region = new Option("--backup-s3-region <REGION>", "region of the bucket (default: AWS_REGION, or us-east-1)");
   return command.addOption(endpoint.env("QUORATE_BACKUP_S3_ENDPOINT")).addOption(region.env("QUORATE_BACKUP_S3_REGION"));

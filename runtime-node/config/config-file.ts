@@ -7,7 +7,6 @@ import { LineCounter, isMap, isScalar, isSeq, parseDocument } from "yaml";
 import type { FileSettings } from "./config.ts";
 import { ConfigError } from "./config-error.ts";
 import { ETCD_ONLY_FLAGS, fateOf, formerName, isEtcdOnly, presentName } from "./etcd-flags.ts";
-import { Exemptions } from "./exemptions.ts";
 import { decodeText } from "./saved-text.ts";
 import { SETTING_NAMES, type SettingName, isDuration, isNested, metaOf } from "./settings.ts";
 import { didYouMean, suggestionFor } from "./suggestion.ts";
@@ -50,10 +49,9 @@ export function namesInFiles(): string[] {
 /**
  * Reads a settings file.
  * @param source the flag or variable that names it
- * @param exemptions the lines that are left out instead of being refused
  * @throws ConfigError with file and line; for an unknown name, also with a similar one
  */
-export function readConfigFile(path: string, source = "--config-file", exemptions = new Exemptions()): FileSettings {
+export function readConfigFile(path: string, source = "--config-file"): FileSettings {
   let bytes: Buffer;
   try {
     bytes = readFileSync(path);
@@ -61,11 +59,11 @@ export function readConfigFile(path: string, source = "--config-file", exemption
     throw new ConfigError(`cannot read ${source} ${path}: ${(error as Error).message}`);
   }
   const text = decodeText(bytes, (why) => new ConfigError(`${source} ${path} ${why}`));
-  return parseConfig(text, path, source, exemptions);
+  return parseConfig(text, path, source);
 }
 
 /** Parses the text of a settings file. See `readConfigFile`. @param text with \n as line end @param path for messages */
-export function parseConfig(text: string, path: string, source = "--config-file", exemptions = new Exemptions()): FileSettings {
+export function parseConfig(text: string, path: string, source = "--config-file"): FileSettings {
   // Probably a failed copy. With the default settings, the member would bootstrap a new cluster.
   if (text.trim() === "") throw new ConfigError(`${path} is empty: add settings, or start without ${source} to use the defaults`);
   const lines = new LineCounter();
@@ -126,7 +124,7 @@ export function parseConfig(text: string, path: string, source = "--config-file"
         takeLine(prefix, name, value, isScalar(key) ? key.range?.[0] : undefined);
       } catch (error) {
         if (!(error instanceof ConfigError)) throw error;
-        if (!exemptions.use(flagOf(prefix, name), error.message)) problems.push(error.message);
+        problems.push(error.message);
       }
     }
   };

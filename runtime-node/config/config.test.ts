@@ -2,17 +2,7 @@ import { mkdirSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { ConfigError } from "./config-error.ts";
-import {
-  compactionPolicy,
-  initialCluster,
-  keepAliveTimes,
-  minLeaseTtlSeconds,
-  quotaBytes,
-  readSettings,
-  resolveAll,
-  unknownVariables,
-  closestVariable,
-} from "./config.ts";
+import { compactionPolicy, initialCluster, keepAliveTimes, minLeaseTtlSeconds, quotaBytes, readSettings, resolveAll } from "./config.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { settingsLog } from "./settings-log.ts";
 
@@ -157,16 +147,6 @@ describe("readSettings()", () => {
   test("the error names the variable", () => {
     expect(refusal({}, { QUORATE_SNAPSHOT_COUNT: "x" })).toContain('QUORATE_SNAPSHOT_COUNT is "x"');
   });
-});
-
-test("closestVariable() finds a similar setting", () => {
-  expect(["QUORATE_DATADIR", "QUORATE_SERVICE_HOST"].map(closestVariable)).toEqual(["QUORATE_DATA_DIR", undefined]);
-});
-
-test("unknownVariables() finds misspelled variables, but not those of other tools", () => {
-  expect(unknownVariables({ QUORATE_DATADIR: "x", QUORATE_DATA_DIR: "y", QUORATE_BENCH_OURS: "z", HOME: "h" })).toEqual([
-    "QUORATE_DATADIR",
-  ]);
 });
 
 test.each([

@@ -9,13 +9,11 @@ import { toDotPath } from "zod/v4/core"; // `z.core` would pull the whole namesp
 import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
 import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
 import { checkBackups } from "../backup/backup-settings.ts";
-import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
 import { ConfigError } from "./config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { defaultVariableOf, isDataInDefault, refuseOpenDefault } from "./deployment-defaults.ts";
 import { ETCD_ONLY_FLAGS, fateOf, formerName } from "./etcd-flags.ts";
-import { Exemptions } from "./exemptions.ts";
 import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
 import { withoutQuotes } from "./quotes.ts";
 import {
@@ -30,10 +28,6 @@ import {
   variableOf,
 } from "./settings.ts";
 import { sizeAdvice } from "./size.ts";
-import { didYouMean, suggestionFor } from "./suggestion.ts";
-
-/** Variables with our prefix or etcd's that are not settings: those of benchmarks, tests, builds, and of commands that we start. */
-const OTHER_VARIABLES = /^(?:QUORATE_(?:BENCH|TEST)_|ETCD_(?:LOCK_|WATCH_|VERSION$|UNSUPPORTED_ARCH$))/;
 
 /** The content of a settings file, with values as on a command line. See config-file.ts. */
 export interface FileSettings {
@@ -56,8 +50,6 @@ export interface SettingInputs {
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: FileSettings | undefined;
-  /** Default: none. */
-  readonly exemptions?: Exemptions;
 }
 
 /** Settings, and how they came about. */
@@ -73,8 +65,6 @@ export interface ResolvedSettings<Name extends SettingName = SettingName> {
 export interface MemberSettings extends ResolvedSettings {
   /** A line for each setting of etcd that is accepted without effect. */
   readonly notes: readonly string[];
-  /** What would be refused or applied if the member were not exempt from it: the problem of each setting, by its name. */
-  readonly ignored: ReadonlyMap<string, string>;
 }
 
 /**
@@ -88,8 +78,7 @@ export function readSettings(flags: SettingInputs["flags"], environment: Setting
 
 /** Like `readSettings`, with sources and warnings. */
 export function resolveAll(inputs: SettingInputs): MemberSettings {
-  const exemptions = inputs.exemptions ?? new Exemptions();
-  const notes = [...checkEtcdOnly(inputs, exemptions), ...(inputs.file?.notes ?? [])];
+  const notes = [...checkEtcdOnly(inputs), ...(inputs.file?.notes ?? [])];
   const resolved = resolveSettings(inputs, SETTING_NAMES);
   const { settings, sources } = resolved;
   // These depend on several settings, so the schema cannot check them.
@@ -98,11 +87,11 @@ export function resolveAll(inputs: SettingInputs): MemberSettings {
   checkTiming(settings, sources.get("election-timeout"));
   checkBackups(settings, (name) => sources.get(name) ?? `--${name}`);
   refuseOpenDefault(settings, sources);
-  return { ...resolved, notes, ignored: exemptions.used };
+  return { ...resolved, notes };
 }
 
 /** Checks the flags and variables of etcd that are not applied. @returns a line for each accepted one @throws ConfigError for the others */
-function checkEtcdOnly({ flags, environment }: SettingInputs, exemptions: Exemptions): string[] {
+function checkEtcdOnly({ flags, environment }: SettingInputs): string[] {
   const notes: string[] = [];
   const problems: string[] = [];
   for (const name of ETCD_ONLY_FLAGS) {
@@ -111,17 +100,14 @@ function checkEtcdOnly({ flags, environment }: SettingInputs, exemptions: Exempt
     for (const written of [flag, ...variables]) {
       const fate = written && fateOf(name, written.value);
       if (written === undefined || fate === undefined) continue;
-      const line = `${written.source} ${fate.text}`;
-      // Release 0.8 refused the flags too.
-      const isExempt = fate.isRefused && written !== flag && exemptions.use(name, line);
-      if (!isExempt) (fate.isRefused ? problems : notes).push(line);
+      (fate.isRefused ? problems : notes).push(`${written.source} ${fate.text}`);
     }
   }
   if (problems.length > 0) throw new ConfigError(problems.join("\n"));
   return notes;
 }
 
-const PREFIXES = ["QUORATE_", "ETCD_"] as const;
+export const PREFIXES = ["QUORATE_", "ETCD_"] as const;
 
 /** The name of a variable without its prefix. */
 const upperName = (name: string): string => name.toUpperCase().replaceAll("-", "_");
@@ -284,35 +270,10 @@ export function minLeaseTtlSeconds(settings: Settings): number {
 }
 
 /** All variables that configure a member. */
-function knownVariables(): string[] {
+export function settingVariables(): string[] {
   const withBothPrefixes = [...ETCD_ONLY_FLAGS, "config-file"].flatMap((name) => PREFIXES.map((prefix) => prefix + upperName(name)));
   const ofSettings = SETTING_NAMES.flatMap((name) => [variableOf(name), defaultVariableOf(name), ...etcdVariablesOf(name)]);
   return [...ofSettings, ...withBothPrefixes, "ETCD_ROOT_PASSWORD", "ETCD_ROOT_PASSWORD_FILE"];
-}
-
-const prefixOf = (variable: string): string | undefined => PREFIXES.find((prefix) => variable.startsWith(prefix));
-
-/** Names of variables that have our prefix or etcd's, but are not settings: probably typing errors. */
-export function unknownVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
-  const known = new Set([...knownVariables(), ...CLIENT_VARIABLES]);
-  return Object.keys(environment).filter((name) => prefixOf(name) !== undefined && !known.has(name) && !OTHER_VARIABLES.test(name));
-}
-
-/** The variable that was probably meant. Undefined if none is similar, as for variables that Kubernetes sets. */
-export function closestVariable(name: string): string | undefined {
-  const prefix = prefixOf(name) ?? "";
-  const typed = name.slice(prefix.length);
-  const known = knownVariables();
-  const ours = `QUORATE_${typed}`;
-  if (ours !== name && known.includes(ours)) return ours;
-  const others = known.filter((one) => one.startsWith(prefix)).map((one) => one.slice(prefix.length));
-  const meant = suggestionFor(typed, others);
-  return meant === undefined ? undefined : prefix + meant;
-}
-
-/** A warning for each of `unknownVariables`. */
-export function unknownVariableWarnings(environment: SettingInputs["environment"]): string[] {
-  return unknownVariables(environment).map((name) => `${name} is not a setting and is ignored${didYouMean(closestVariable(name))}`);
 }
 
 /** Maximum size of keys, values and history, in bytes. @param fitting the default, derived from the available memory */

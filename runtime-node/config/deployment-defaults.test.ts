@@ -3,7 +3,8 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { parseConfig } from "./config-file.ts";
-import { type ResolvedSettings, resolveAll, unknownVariables } from "./config.ts";
+import { type ResolvedSettings, resolveAll } from "./config.ts";
+import { unknownVariables } from "./unknown-variables.ts";
 
 function read(environment: Record<string, string>, text?: string, flags = {}): ResolvedSettings {
   return resolveAll({ flags, environment, file: text === undefined ? undefined : parseConfig(text, "q.yaml") });

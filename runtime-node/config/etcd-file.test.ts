@@ -1,10 +1,9 @@
-/** `ETCD_CONFIG_FILE`, and the members that 0.8 ran without it. test/upgrade/etcd-settings.test.ts has real ones. */
-import { mkdirSync, renameSync, writeFileSync } from "node:fs";
+/** `ETCD_CONFIG_FILE`, and its conflicts with the other settings. */
+import { mkdirSync, writeFileSync } from "node:fs";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { serveSettings } from "../../test/helpers/serve-settings.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import type { MemberSettings } from "./config.ts";
-import { WHOLE_FILE, recordExemptions } from "./exemptions.ts";
 
 const workingDirectory = process.cwd();
 beforeEach(() => process.chdir(tempDir("etcd-file")));
@@ -18,17 +17,9 @@ function read(text: string, variables: Record<string, string> = {}, ...args: str
   return serveSettings(args, { ETCD_CONFIG_FILE: "etcd.yml", ...variables });
 }
 
-/** Leaves data as 0.8 does. */
 function addMember(directory: string): void {
   mkdirSync(directory, { recursive: true });
   writeFileSync(`${directory}/identity`, "");
-}
-
-/** Records what a start does. */
-function started(resolved: MemberSettings): MemberSettings {
-  addMember(resolved.settings["data-dir"]);
-  recordExemptions(resolved.settings["data-dir"], [...resolved.ignored.keys()]);
-  return resolved;
 }
 
 describe("the file in ETCD_CONFIG_FILE", () => {
@@ -84,11 +75,6 @@ describe("the file in --config-file, beside variables that etcd would ignore", (
     expect(readOwn({ QUORATE_LISTEN_CLIENT_URLS: OPEN.ETCD_LISTEN_CLIENT_URLS }).warnings).toHaveLength(1);
   });
 
-  test("does not stop a member of 0.8, which logs an error at each start", () => {
-    addMember("volume");
-    for (let start = 0; start < 2; start++) expect([...started(readOwn(OPEN)).ignored.values()].join()).toContain("access may be open");
-  });
-
   test("never loses its data to an empty directory", () => {
     expect(readOwn({ ETCD_DATA_DIR: "other" }).settings["data-dir"]).toBe("other");
     addMember("volume");
@@ -96,79 +82,25 @@ describe("the file in --config-file, beside variables that etcd would ignore", (
   });
 });
 
-describe("a member of this release", () => {
-  test("is refused like a new one, although it has data", () => {
-    started(serveSettings([]));
+describe("a member with data", () => {
+  beforeEach(() => addMember(USUAL));
+
+  test("is refused like a new one", () => {
     expect(() => serveSettings([], { ETCD_WAL_DIR: "w" })).toThrow("ETCD_WAL_DIR is not supported");
     expect(() => serveSettings([], { ETCD_CONFIG_FILE: "none.yml" })).toThrow("cannot read");
     expect(() => read("client-cert-auht: true")).toThrow("did you mean client-cert-auth?");
+    expect(() => read("name: [a")).toThrow("etcd.yml");
   });
 
   test("is not replaced by an empty one", () => {
-    started(serveSettings([]));
     expect(() => read(STRICT)).toThrow(/data-dir is volume, but there is data in .*quorate.data/);
   });
-});
 
-describe("a member of 0.8", () => {
-  beforeEach(() => addMember(USUAL));
-
-  test("gets the file's rules for clients, and keeps its data, name and cluster at each start", () => {
-    const text = `${STRICT}name: a\nforce-new-cluster: true\npeer-auto-tls: true\ninitial-cluster-state: new`;
-    for (let start = 0; start < 2; start++) {
-      const { settings, ignored } = started(read(text));
-      expect(settings).toMatchObject({ "client-cert-auth": true, "listen-client-urls": ["https://127.0.0.1:1"] });
-      expect(settings).toMatchObject({ "data-dir": USUAL, name: "default", "force-new-cluster": false, "peer-auto-tls": false });
-      expect([...ignored.keys()]).toEqual(["name", "data-dir", "force-new-cluster", "peer-auto-tls"]);
-    }
-  });
-
-  test.each([{}, { ETCD_DATA_DIR: USUAL }, { QUORATE_DEFAULT_DATA_DIR: USUAL }])(
-    "keeps its data beside other data, with %j",
-    (variables) => {
-      addMember("volume");
-      expect(read(STRICT, variables).settings["data-dir"]).toBe(USUAL);
-    },
-  );
-
-  test("follows the whole file once its data was moved", () => {
-    started(read(`${STRICT}name: a`));
-    renameSync(USUAL, "volume");
-    expect(read(`${STRICT}name: a`)).toMatchObject({ settings: { name: "a", "data-dir": "volume" }, ignored: new Map() });
-  });
-
-  test("keeps its history, and opens no second address", () => {
-    const text = "auto-compaction-mode: revision\nauto-compaction-retention: '10000'\nlisten-client-http-urls: http://127.0.0.1:2";
-    const variables = { ETCD_AUTO_COMPACTION_RETENTION: "8" };
-    const before = serveSettings([], variables).settings;
-    for (let start = 0; start < 2; start++) expect(started(read(text, variables)).settings).toEqual(before);
-  });
-
-  test("keeps the certificates that its variables require", () => {
-    const { settings, ignored } = read("client-cert-auth: false", { ETCD_CLIENT_CERT_AUTH: "true" });
-    expect(settings["client-cert-auth"]).toBe(true);
-    expect(ignored.get("client-cert-auth")).toContain("keeps true (ETCD_CLIENT_CERT_AUTH)");
-  });
-
-  test("ignores the variables and lines that are refused, but no new ones and no flags", () => {
-    expect(() => serveSettings(["--wal-dir=w"])).toThrow("--wal-dir is not supported");
-    const { settings, ignored } = started(read("client-cert-auth: true\nproxy: on\ncolour: red", { ETCD_WAL_DIR: "w" }));
-    expect([settings["client-cert-auth"], [...ignored.keys()]]).toEqual([true, ["proxy", "colour", "wal-dir"]]);
-    expect(serveSettings([], { ETCD_WAL_DIR: "w" }).ignored.size).toBe(1);
-    expect(() => serveSettings([], { ETCD_DISCOVERY_SRV: "example.com" })).toThrow("is not supported");
-  });
-
-  test("keeps the exemptions that 0.9 has stored, and no others", () => {
-    writeFileSync(`${USUAL}/ignored-settings`, "name\nwal-dir\n");
-    expect([...read("name: a", { ETCD_WAL_DIR: "w" }).ignored.keys()]).toEqual(["name", "wal-dir"]);
-    expect(() => read("proxy: on")).toThrow("is not supported");
-  });
-
-  test.each(["name: [a", "max-txn-ops: many", ""])("starts without the unusable file %j, until it has once applied it", (text) => {
-    const { settings, ignored } = started(read(text));
-    expect(settings["data-dir"]).toBe(USUAL);
-    expect(ignored.get(WHOLE_FILE)).toContain("access may be open");
-    expect(started(read(STRICT)).settings).toMatchObject({ "data-dir": USUAL, "client-cert-auth": true });
-    expect(() => read(text)).toThrow("etcd.yml");
+  test("stops if 0.10 has let it ignore settings, even if the file leads to other data", () => {
+    addMember("volume");
+    writeFileSync(`${USUAL}/ignored-settings`, "data-dir\nforce-new-cluster\n");
+    expect(() => read(STRICT)).toThrow(/ignored data-dir, force-new-cluster, .* delete .*ignored-settings/);
+    writeFileSync(`${USUAL}/ignored-settings`, "");
+    expect(read("name: a").settings.name).toBe("a");
   });
 });

@@ -5,7 +5,8 @@ import { ETCD_FLAGS, ONLY_IN_FILES, PATHS_IN_FILES } from "../../test/helpers/et
 import { serveSettings } from "../../test/helpers/serve-settings.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { ConfigError } from "./config-error.ts";
-import { type MemberSettings, readSettings, unknownVariables } from "./config.ts";
+import { type MemberSettings, readSettings } from "./config.ts";
+import { unknownVariables } from "./unknown-variables.ts";
 import { ETCD_ONLY_FLAGS, isEtcdOnly, isSwitch, presentName } from "./etcd-flags.ts";
 import { SETTING_NAMES, type SettingName, defaultOf, isBoolean, metaOf } from "./settings.ts";
 

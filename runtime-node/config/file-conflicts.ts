@@ -11,10 +11,10 @@ import { memberDataIn } from "./member-directory.ts";
 import type { SettingName } from "./settings.ts";
 
 /** The unit of the retention depends on the mode. */
-export const COMPACTION = ["auto-compaction-mode", "auto-compaction-retention"] as const;
+const COMPACTION = ["auto-compaction-mode", "auto-compaction-retention"] as const;
 
 /** @returns undefined for an invalid value, which the command reports if it needs the setting */
-export function resolveOne<Name extends SettingName>(inputs: SettingInputs, name: Name): ResolvedSettings<Name> | undefined {
+function resolveOne<Name extends SettingName>(inputs: SettingInputs, name: Name): ResolvedSettings<Name> | undefined {
   try {
     return resolveSettings(inputs, [name]);
   } catch (error) {
@@ -28,10 +28,10 @@ export const directoryOf = (inputs: SettingInputs): string | undefined => resolv
 const sourceOf = (inputs: SettingInputs, name: SettingName): string | undefined => resolveOne(inputs, name)?.sources.get(name);
 
 /** The settings as etcd would read them. */
-export const onlyFile = ({ file }: SettingInputs): SettingInputs => ({ flags: {}, environment: {}, file });
+const onlyFile = ({ file }: SettingInputs): SettingInputs => ({ flags: {}, environment: {}, file });
 
 /** @throws ConfigError if `actual` would start an empty member, although `expected` leads to data */
-export function refuseLeavingData(expected: SettingInputs, actual: SettingInputs): void {
+function refuseLeavingData(expected: SettingInputs, actual: SettingInputs): void {
   const [before, after] = [directoryOf(expected), directoryOf(actual)];
   if (before === undefined || after === undefined) return;
   if (memberDataIn(before) !== "present" || memberDataIn(after) !== "absent") return;
@@ -39,8 +39,8 @@ export function refuseLeavingData(expected: SettingInputs, actual: SettingInputs
   throw new ConfigError(`${source} is ${after}, but there is data in ${resolve(before)}: move it, or choose one with --data-dir`);
 }
 
-/** Describes how `actual` admits callers without a certificate, although `expected` does not. @returns undefined if it admits none */
-export function liftedCertificates(expected: SettingInputs, actual: SettingInputs): string | undefined {
+/** @throws ConfigError if `actual` admits callers without a certificate, although `expected` does not */
+function refuseLiftedCertificates(expected: SettingInputs, actual: SettingInputs): void {
   for (const [address, rules] of CERTIFICATE_RULES) {
     const addresses = address === "listen-client-urls" ? ([address, "listen-client-http-urls"] as const) : [address];
     const requiresCertificates = (inputs: SettingInputs): boolean => {
@@ -50,13 +50,13 @@ export function liftedCertificates(expected: SettingInputs, actual: SettingInput
     };
     if (!requiresCertificates(expected) || requiresCertificates(actual)) continue;
     const changed = [...addresses, ...rules].filter((name) => sourceOf(actual, name) !== sourceOf(expected, name));
-    return `the settings file requires certificates, but ${changed.map((name) => sourceOf(actual, name)).join(", ")} would lift that`;
+    const sources = changed.map((name) => sourceOf(actual, name)).join(", ");
+    throw new ConfigError(`the settings file requires certificates, but ${sources} would lift that: remove one`);
   }
-  return undefined;
 }
 
 /** @throws ConfigError if the file and the other settings combine into a compaction that neither asks for, such as 8 revisions for 8 hours */
-export function refuseMixedCompaction(inputs: SettingInputs): void {
+function refuseMixedCompaction(inputs: SettingInputs): void {
   const compactionOf = (some: SettingInputs): string => COMPACTION.map((name) => resolveOne(some, name)?.settings[name]).join();
   const unmixed = [onlyFile(inputs), { ...inputs, file: undefined }].map(compactionOf);
   const [mode, retention] = COMPACTION.map((name) => sourceOf(inputs, name));
@@ -66,14 +66,18 @@ export function refuseMixedCompaction(inputs: SettingInputs): void {
 
 /**
  * Checks the variables of etcd beside the file in `--config-file`. Flags and our own variables are deliberate, so they override it.
- * @throws ConfigError for a conflict, unless the member has run with it under 0.8
+ * @throws ConfigError for a conflict
  */
 export function checkOwnFile(inputs: SettingInputs): void {
   const ownVariables = Object.entries(inputs.environment).filter(([name]) => !name.startsWith("ETCD_"));
   const expected = { ...inputs, environment: Object.fromEntries(ownVariables) };
   if (inputs.file?.values["data-dir"] !== undefined) refuseLeavingData(expected, inputs);
-  const lifted = liftedCertificates(expected, inputs);
-  if (lifted === undefined) return;
-  const isExempt = inputs.exemptions?.use("certificates", `access may be open: ${lifted}`) === true;
-  if (!isExempt) throw new ConfigError(`${lifted}: remove one`);
+  refuseLiftedCertificates(expected, inputs);
+}
+
+/** Checks all other settings beside the file in `ETCD_CONFIG_FILE`. @throws ConfigError for a conflict */
+export function checkEtcdFile(inputs: SettingInputs): void {
+  refuseLeavingData({ ...inputs, file: undefined }, inputs);
+  refuseMixedCompaction(inputs);
+  refuseLiftedCertificates(onlyFile(inputs), inputs);
 }

@@ -2,11 +2,14 @@
 import { type Command, Option } from "commander";
 import type { readConfigFile } from "./config-file.ts";
 import { type SettingInputs, readVariable } from "./config.ts";
-import { ETCD_FILE_VARIABLE, exemptionsOf, withEtcdFile } from "./etcd-file.ts";
 import { ETCD_ONLY_FLAGS } from "./etcd-flags.ts";
-import { checkOwnFile } from "./file-conflicts.ts";
+import { checkEtcdFile, checkOwnFile, directoryOf } from "./file-conflicts.ts";
+import { refuseIgnoredSettings } from "./ignored-settings.ts";
 import { withoutQuotes } from "./quotes.ts";
 import { SETTING_NAMES } from "./settings.ts";
+import { refuseUnknownVariables } from "./unknown-variables.ts";
+
+const ETCD_FILE_VARIABLE = "ETCD_CONFIG_FILE";
 
 /** The path of the settings file, from `--config-file` or one of its variables. */
 export function configFileOf(command: Command, environment: SettingInputs["environment"] = process.env): string | undefined {
@@ -22,13 +25,14 @@ function ownFileOf(command: Command, environment: SettingInputs["environment"]):
 /**
  * The command's flags that are settings, the variables and the settings file.
  * @param readFile `readConfigFile`, which a caller need not load if there is no file
- * @throws ConfigError for an invalid file
+ * @throws ConfigError for an unknown variable or an invalid file
  */
 export function inputsOf(
   command: Command,
   readFile: typeof readConfigFile | undefined,
   environment: SettingInputs["environment"] = process.env,
 ): SettingInputs {
+  refuseUnknownVariables(environment);
   const flags: Record<string, unknown> = {};
   for (const name of [...SETTING_NAMES, ...ETCD_ONLY_FLAGS]) {
     const attribute = new Option(`--${name}`).attributeName();
@@ -36,13 +40,16 @@ export function inputsOf(
   }
   const own = ownFileOf(command, environment);
   const ofEtcd = readVariable(environment, ETCD_FILE_VARIABLE)?.value.trim();
-  if (own === undefined && ofEtcd !== undefined) return withEtcdFile({ flags, environment }, ofEtcd, readFile!);
+  if (own === undefined && ofEtcd !== undefined) {
+    const inputs = { flags, environment, file: { ...readFile!(ofEtcd, ETCD_FILE_VARIABLE), overridesEtcdVariables: true } };
+    checkEtcdFile(inputs);
+    return inputs;
+  }
 
   const file = own === undefined ? undefined : readFile!(own);
   const overridden =
     ofEtcd === undefined || ofEtcd === own ? [] : [`${own} is read instead of ${ofEtcd}, the file in ${ETCD_FILE_VARIABLE}`];
-  const inputs = { flags, environment, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
-  return { ...inputs, exemptions: exemptionsOf(inputs) };
+  return { flags, environment, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
 }
 
 /** Like `inputsOf`, for the start of a member. Other commands may use an empty directory beside its data, for example to restore. */
@@ -50,5 +57,8 @@ export function startInputsOf(...args: Parameters<typeof inputsOf>): SettingInpu
   const inputs = inputsOf(...args);
   const hasOwnFile = inputs.file !== undefined && inputs.file.overridesEtcdVariables !== true;
   if (hasOwnFile) checkOwnFile(inputs);
+  // The ignored setting may be the data directory in `ETCD_CONFIG_FILE`.
+  const directory = directoryOf(hasOwnFile ? inputs : { ...inputs, file: undefined });
+  if (directory !== undefined) refuseIgnoredSettings(directory);
   return inputs;
 }

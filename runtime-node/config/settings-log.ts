@@ -2,18 +2,15 @@
 import type { MemberSettings } from "./config.ts";
 
 export interface SettingsLine {
-  readonly level: "info" | "warn" | "error";
+  readonly level: "info" | "warn";
   readonly message: string;
 }
 
-const WHY_IGNORED = "The member starts anyway, because it has run like this under 0.8 or earlier. See Server settings in the manual";
-
 /** The lines, the most urgent first. */
-export function settingsLog({ ignored, warnings, notes, sources }: MemberSettings): SettingsLine[] {
+export function settingsLog({ warnings, notes, sources }: MemberSettings): SettingsLine[] {
   const taken = [...sources.values()].filter((source) => /^ETCD_\w+$/.test(source));
   const aboutVariables = `settings are taken from ${taken.join(", ")}; flags and variables with QUORATE_ take precedence`;
   return [
-    ...[...ignored.values()].map((problem) => ({ level: "error", message: `${problem}. ${WHY_IGNORED}` }) as const),
     ...warnings.map((message) => ({ level: "warn", message }) as const),
     ...[...notes, ...(taken.length > 0 ? [aboutVariables] : [])].map((message) => ({ level: "info", message }) as const),
   ];

@@ -127,7 +127,9 @@ const SETTINGS = {
       ),
     "host-whitelist": texts("HOSTS", "host names separated by commas, or *")
       .default(["*"])
-      .describe("Names accepted in the Host header, against web pages that use DNS rebinding."),
+      .describe(
+        "Names accepted in the Host header without TLS, against web pages that use DNS rebinding. While authentication is off, * covers only local names and those of the members.",
+      ),
     "service-check-hosts": names(isHostPattern, "HOSTS", `${HOST_PATTERNS}, or *`)
       .optional()
       .describe(
@@ -276,7 +278,7 @@ const SETTINGS = {
       .describe("Public keys (age1…) to which backups are encrypted. Each of their private keys can decrypt them. Default: no encryption."),
     "backup-s3-endpoint": baseUrl("http://HOST:PORT or https://HOST of an S3-compatible service")
       .optional()
-      .describe("Address of an S3-compatible service, without the bucket. Default: AWS_ENDPOINT_URL, or Amazon S3."),
+      .describe("Address of an S3-compatible service, without the bucket. Default: AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or Amazon S3."),
     "backup-s3-region": text("REGION", "a region such as eu-west-1")
       .optional()
       .describe("Region of the bucket. Default: AWS_REGION, or us-east-1."),

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { ETCD_FLAGS } from "../../test/helpers/etcd-settings.ts";
 import { parseConfig } from "./config-file.ts";
-import { unknownVariableWarnings } from "./config.ts";
 import { suggestionFor } from "./suggestion.ts";
 
 test.each([
@@ -25,13 +24,4 @@ test.each([
   ["config-file: other.yml", /config-file is not supported in a settings file/],
 ])("%j is refused with advice that fits its place", (text, message) => {
   expect(() => parseConfig(text, "q.yaml")).toThrow(message);
-});
-
-test("unknown variables of etcd are reported too", () => {
-  const names = ["ETCD_CLIENT_CERT_AUHT", "ETCD_PUSH_HOSTS", "ETCD_PORT", "ETCD_ROOT_PASSWORD", "ETCD_VERSION"];
-  expect(unknownVariableWarnings(Object.fromEntries(names.map((name) => [name, "1"])))).toEqual([
-    "ETCD_CLIENT_CERT_AUHT is not a setting and is ignored; did you mean ETCD_CLIENT_CERT_AUTH?",
-    "ETCD_PUSH_HOSTS is not a setting and is ignored; did you mean QUORATE_PUSH_HOSTS?",
-    "ETCD_PORT is not a setting and is ignored",
-  ]);
 });

@@ -15,11 +15,11 @@ import { ConfigError } from "../config/config-error.ts";
 
 /** An empty file. A member that has it was restored for a drill, and writes no scheduled backups. */
 export const DRILL_FILE = "restored-for-drill";
-/** Has the name of a setting in each line, and is usually empty; see config/exemptions.ts. */
-export const EXEMPTIONS_FILE = "ignored-settings";
+/** Left by releases 0.9 and 0.10, and usually empty; see config/ignored-settings.ts. */
+export const IGNORED_SETTINGS_FILE = "ignored-settings";
 /** The files of a member in the order in which they are moved; see file-log-storage.ts. */
 export const MEMBER_FILES: readonly string[] = [
-  EXEMPTIONS_FILE,
+  IGNORED_SETTINGS_FILE,
   "log",
   "snapshots",
   "origin",

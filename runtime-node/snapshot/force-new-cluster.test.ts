@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, expect, test } from "vitest";
 import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts";
@@ -107,14 +107,6 @@ test("the new member records that the old cluster had no history budget", async 
   await force();
   const { recovered } = await open(dataPath);
   expect(parseMemberMeta(recovered.snapshot!.config.meta[MEMBER]).predatesBudget).toBe(true);
-});
-
-test("the new member and the old files both keep the record of exemptions", async () => {
-  await survivor(1, 2);
-  writeFileSync(join(dataPath, "ignored-settings"), "wal-dir\n");
-  await force();
-  for (const directory of [dataPath, `${dataPath}.before-1234`])
-    expect(readFileSync(join(directory, "ignored-settings"), "utf8")).toBe("wal-dir\n");
 });
 
 test("a second run does nothing, since the member is the only one", async () => {

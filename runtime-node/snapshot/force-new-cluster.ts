@@ -29,7 +29,6 @@ import { parseMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts";
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
-import { recordExemptions, recordIn } from "../config/exemptions.ts";
 import { clusterIdOf } from "../cluster/ids.ts";
 import { NEW_CLUSTER_FOLDER, moveMemberFiles, removeTree, renameDurably, whileLocked } from "./directory-swap.ts";
 import { BUMP_REVISION_DEFAULT } from "./limits.ts";
@@ -136,11 +135,7 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
         snapshot: (position) => snapshotOf(state, position),
         fileSystem,
       });
-      const keptFolder = join(part, KEPT + BigInt(clusterIdBefore).toString(16));
-      await fileSystem.makeDirectory(keptFolder);
-      // A member that is started with the old files must not be exempt from more than this one.
-      const exemptions = recordIn(dataPath);
-      if (exemptions !== undefined) recordExemptions(keptFolder, exemptions);
+      await fileSystem.makeDirectory(join(part, KEPT + BigInt(clusterIdBefore).toString(16)));
       await renameDurably(fileSystem, part, ready);
     } catch (error) {
       await removeTree(part);

@@ -13,7 +13,6 @@ import { SAMPLE_CLUSTER_ID, sampleState, writeBackup } from "../../test/helpers/
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { parseInitialCluster } from "../cluster/initial-cluster.ts";
-import { Exemptions, WHOLE_FILE, recordNoExemptions } from "../config/exemptions.ts";
 import { refuseInterrupted, removeRestoreFolder } from "./directory-swap.ts";
 import { type RestoreOptions, restoreSnapshot } from "./restore.ts";
 
@@ -221,7 +220,6 @@ test("in a mount point, a crash at any step leaves no incomplete member, and the
     mkdirSync(join(directory, "lost+found"), { recursive: true });
     hasCrashed = await crashAfter(steps, directory, (killed) => restore("a", { fileSystem: killed }));
     const isComplete = existsSync(join(directory, "identity"));
-    expect(new Exemptions(directory).allows(WHOLE_FILE), `exempt after step ${steps}`).toBe(false);
     outcomes.add(isComplete ? "complete" : "refused");
     if (isComplete) await expect(restore("a")).rejects.toMatchObject({ reason: "exists" });
     else {
@@ -250,9 +248,10 @@ test("the backup may be on the volume itself, but the log of another member may 
   expect([(await open(join(dir, "a"))).state.keyCount(), readFileSync(inside).equals(bytes)]).toEqual([2, true]);
 });
 
-test("accepts the directory of a first start that has failed before its first data", async () => {
+test("accepts the directory in which a first start of 0.10 has failed before its first data", async () => {
   writeBackup(file);
-  await recordNoExemptions(fileSystem, join(dir, "a"));
+  mkdirSync(join(dir, "a"));
+  writeFileSync(join(dir, "a", "ignored-settings"), "");
   expect((await open((await restore("a")).directory)).state.keyCount()).toBe(2);
 });
 

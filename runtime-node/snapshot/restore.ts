@@ -17,13 +17,12 @@ import { QuorateError } from "../../core/errors.ts";
 import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
-import { recordNoExemptions } from "../config/exemptions.ts";
 import type { SettingName } from "../config/settings.ts";
 import { inheritOwner } from "../member-files.ts";
 import { planClusterJobs } from "./cluster-jobs.ts";
 import {
   DRILL_FILE,
-  EXEMPTIONS_FILE,
+  IGNORED_SETTINGS_FILE,
   LOCK_FILES,
   MEMBER_FILES,
   RESTORE_FOLDER,
@@ -181,7 +180,6 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
     fileSystem,
   });
   if (options.drill === true) await writeDrillFile(from);
-  await recordNoExemptions(fileSystem, from);
   await moveMemberFiles(fileSystem, { from, directory });
   for (const notice of notices) options.onNotice?.(notice);
   return { directory, clusterId, memberId, clusterIdBefore: header.clusterId, namespaces: [...saved.namespaces.keys()], ...change };
@@ -194,7 +192,7 @@ async function refuseUsed(directory: string, source: string): Promise<void> {
   const isInterrupted = names.includes(RESTORE_FOLDER) && !names.includes(IDENTITY_NAME);
   const isAllowed = (name: string): boolean =>
     [RESTORE_FOLDER, ...MEMBER_FILES].includes(name)
-      ? isInterrupted || name === DRILL_FILE || name === EXEMPTIONS_FILE
+      ? isInterrupted || name === DRILL_FILE || name === IGNORED_SETTINGS_FILE
       : [...VOLUME_FILES, ...LOCK_FILES].includes(name) || (resolve(source) + sep).startsWith(join(directory, name) + sep);
   if (names.every(isAllowed)) return;
   const message = `${directory} is not empty: stop its member, and move its contents to a place outside it`;

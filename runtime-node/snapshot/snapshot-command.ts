@@ -14,7 +14,7 @@ import { isQuorateError } from "../../core/errors.ts";
 import type { SourceOptions } from "../backup/backup-source.ts";
 import { addSourceFlags, addStorageFlags } from "../backup/source-flags.ts";
 import { type NamedMember, parseInitialCluster } from "../cluster/initial-cluster.ts";
-import { newCommand, settingsOf, reportErrors } from "../cli/client-command.ts";
+import { newCommand, outputSettingsOf, settingsOf, reportErrors } from "../cli/client-command.ts";
 import { isSecure, urlOf } from "../cli/connection/client-settings.ts";
 import { Cluster, tlsOf } from "../cli/connection/cluster.ts";
 import { Printer } from "../cli/output/printer.ts";
@@ -127,7 +127,7 @@ function listCommand(): Command {
   return addStorageFlags(command).action((place: string) =>
     reportErrors(async () => {
       const { listBackups } = await import("../backup/backup-source.ts");
-      new Printer(settingsOf(command)).show(listShown(await listBackups(place, command.opts<SourceOptions>())));
+      new Printer(outputSettingsOf(command)).show(listShown(await listBackups(place, command.opts<SourceOptions>())));
     }),
   );
 }
@@ -140,7 +140,7 @@ function statusCommand(): Command {
       const { withSavedState } = await import("./open-saved.ts");
       const source = { ...command.opts<SourceOptions>(), onNotice: printError };
       const saved = await withPlainBackup(file, source, (path) => withSavedState(path, { hashCheck: "ifThere" }, (state) => state));
-      new Printer(settingsOf(command)).show(statusShown(saved));
+      new Printer(outputSettingsOf(command)).show(statusShown(saved));
       for (const { name, revision, totalKey } of namespaceTotals(saved))
         printError(`namespace ${name}: revision ${revision}, ${totalKey} ${totalKey === 1 ? "key" : "keys"}`);
     }),
@@ -189,7 +189,7 @@ async function restore(command: Command, file: string): Promise<void> {
   if (flags.markCompacted === true && flags.bumpRevision === 0)
     throw new ConfigError("--mark-compacted requires a --bump-revision greater than 0");
   const { readConfigFile } = await import("../config/config-file.ts");
-  const { resolveSettings, unknownVariableWarnings } = await import("../config/config.ts");
+  const { resolveSettings } = await import("../config/config.ts");
   const { inputsOf } = await import("../config/member-settings.ts");
   const { MemberFileSystem } = await import("../member-files.ts");
   const { markAsDrill, restoreSnapshot } = await import("./restore.ts");
@@ -198,7 +198,7 @@ async function restore(command: Command, file: string): Promise<void> {
   const inputs = inputsOf(command, readConfigFile);
   const resolved = resolveSettings(inputs, [...OF_MEMBER, ...OF_SOURCE]);
   const { settings, sources, warnings } = resolved;
-  printWarnings([...warnings, ...unknownVariableWarnings(inputs.environment)]);
+  printWarnings(warnings);
   const own = membersOf("--initial-advertise-peer-urls", settings["initial-advertise-peer-urls"].join(), `${settings.name}=`);
   if (flags.ifFounder === true) {
     const { findReasonToJoin } = await import("./founder.ts");

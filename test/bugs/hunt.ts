@@ -116,7 +116,7 @@ async function failingTest(directory: string, tests: readonly string[]): Promise
   try {
     const vitest = join(ROOT, "node_modules/vitest/vitest.mjs");
     const flags = ["--config", "test/bugs/vitest.config.ts", "--reporter=json", `--outputFile=${report}`, "--bail=1"];
-    const options = { cwd: ROOT, env: { ...process.env, QUORATE_CHANGED: directory } };
+    const options = { cwd: ROOT, env: { ...process.env, QUORATE_TEST_CHANGED: directory } };
     const { code, stdout, stderr } = await run(process.execPath, [vitest, "run", ...tests, ...flags], options);
     if (code === 0) return null;
     if (!existsSync(report)) throw new Error(`${tests.join(" ")} did not run: ${(stderr + stdout).slice(0, 2000)}`);

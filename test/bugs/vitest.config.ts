@@ -1,12 +1,12 @@
-/** Runs tests as if the files in the directory `QUORATE_CHANGED` had replaced those of the sources; see hunt.ts. */
+/** Runs tests as if the files in the directory `QUORATE_TEST_CHANGED` had replaced those of the sources; see hunt.ts. */
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { defineConfig, mergeConfig } from "vitest/config";
 import { configOf } from "../../vitest.config.ts";
 import { changedFile } from "./changed.ts";
 
-const directory = process.env["QUORATE_CHANGED"];
-if (directory === undefined) throw new Error("QUORATE_CHANGED: name the directory with the changed files");
+const directory = process.env["QUORATE_TEST_CHANGED"];
+if (directory === undefined) throw new Error("QUORATE_TEST_CHANGED: name the directory with the changed files");
 
 export default mergeConfig(
   configOf("quick", { native: false }),

@@ -53,9 +53,10 @@ test("a restored member does not start without the file in ETCD_CONFIG_FILE", as
   expect(started).toMatchObject({ code: 2, stderr: expect.stringContaining("cannot read ETCD_CONFIG_FILE") });
 });
 
-test("--print-config warns of a misspelled variable, as a start does", async () => {
-  const { stderr } = await quorate({ ETCD_CLIENT_CERT_AUHT: "true" }, "serve", "--data-dir", data, "--print-config");
+test("--print-config refuses a misspelled variable, as a start does", async () => {
+  const { code, stderr } = await quorate({ ETCD_CLIENT_CERT_AUHT: "true" }, "serve", "--data-dir", data, "--print-config");
   expect(stderr).toContain("did you mean ETCD_CLIENT_CERT_AUTH?");
+  expect(code).toBe(2);
 });
 
 test("a restore may use the empty directory in ETCD_DATA_DIR beside the data of the settings file, but a start may not", async () => {
@@ -118,9 +119,10 @@ test("a restore names the variable that has the members, in a refusal and in a d
   expect((await drill("--data-dir", data)).stderr).toContain("The drill takes its members from QUORATE_INITIAL_CLUSTER");
 });
 
-test("a restore reports a misspelled variable, and a directory without backups", async () => {
-  const { stderr } = await quorate({ QUORATE_DATADIR: data }, "snapshot", "restore", folder, "--data-dir", data);
-  expect.soft(stderr).toContain("QUORATE_DATADIR is not a setting and is ignored; did you mean QUORATE_DATA_DIR?");
+test("a restore refuses a misspelled variable, and a directory without backups", async () => {
+  const misspelled = await quorate({ QUORATE_DATADIR: data }, "snapshot", "restore", folder, "--data-dir", data);
+  expect.soft(misspelled.stderr).toContain("QUORATE_DATADIR is not a setting; did you mean QUORATE_DATA_DIR?");
+  const { stderr } = await quorate({}, "snapshot", "restore", folder, "--data-dir", data);
   expect(stderr).toContain(`there are no scheduled backups in ${folder}`);
 });
 

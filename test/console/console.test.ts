@@ -26,7 +26,7 @@ import { truthSuite } from "./truth.ts";
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
 
 /** Whether to update the screenshots of the manual. */
-const SCREENSHOTS = process.env["QUORATE_SCREENSHOTS"] === "yes";
+const SCREENSHOTS = process.env["QUORATE_TEST_SCREENSHOTS"] === "yes";
 
 type Appearance = "light" | "dark";
 

@@ -24,7 +24,7 @@ async function checkLayout(page: Page, picture: string): Promise<void> {
   await page.setViewportSize({ width: 1200, height: 860 });
   const { violations } = await page.evaluate<{ violations: unknown[] }>(`${AXE}; axe.run(document, { runOnly: ["wcag2a", "wcag2aa"] })`);
   expect(violations).toEqual([]);
-  if (process.env["QUORATE_SCREENSHOTS"] === "yes")
+  if (process.env["QUORATE_TEST_SCREENSHOTS"] === "yes")
     await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${picture}-light.png`) });
 }
 

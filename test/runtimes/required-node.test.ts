@@ -28,16 +28,12 @@ test.each([...MINIMUMS, "25.0"])("the command accepts Node %s", async (version) 
   expect(await runOn({ node: `${version}.0` })).toMatchObject({ code: 0, stderr: "" });
 });
 
-test.each([
-  { node: "22.17.1", reaction: "refuses", code: 1 },
-  { node: "23.11.0", reaction: "warns about", code: 0 },
-  { node: "24.2.0", reaction: "warns about", code: 0 },
-])("the command $reaction Node $node", async ({ node, code }) => {
+test.each(["22.17.1", "23.11.0", "24.2.0"])("the command refuses Node %s", async (node) => {
   const result = await runOn({ node });
   expect(result.stderr).toContain(`quorate needs ${REQUIRED}, but this is ${node}`);
-  expect(result.code).toBe(code);
+  expect(result.code).toBe(1);
 });
 
-test("the command does not warn about the version of Node that Deno reports", async () => {
+test("the command accepts the version of Node that Deno reports", async () => {
   expect(await runOn({ node: "24.2.0", deno: "2.5.0" })).toMatchObject({ code: 0, stderr: "" });
 });

@@ -1,9 +1,7 @@
 /** `quorate serve`: parses the settings of a member from flags, and runs it. */
 import { Command, Option } from "commander";
-import { type MemberSettings, type SettingInputs, resolveAll, unknownVariableWarnings } from "../../../config/config.ts";
-import { withoutEtcdFile } from "../../../config/etcd-file.ts";
+import { type MemberSettings, resolveAll } from "../../../config/config.ts";
 import { ETCD_ONLY_FLAGS, isSwitch, presentName } from "../../../config/etcd-flags.ts";
-import { WHOLE_FILE } from "../../../config/exemptions.ts";
 import { configFileOf, startInputsOf } from "../../../config/member-settings.ts";
 import { settingsLog } from "../../../config/settings-log.ts";
 import { SETTING_NAMES, type SettingName, type Settings, defaultOf, isBoolean, metaOf, variableOf } from "../../../config/settings.ts";
@@ -12,7 +10,7 @@ export const SERVE_EXAMPLES = `
 Examples:
   quorate serve
       run one member on 127.0.0.1:2379, with its data in ./quorate.data
-  quorate serve --listen-client-urls http://0.0.0.0:2379 --data-dir /var/lib/quorate
+  ETCD_ROOT_PASSWORD=secret quorate serve --listen-client-urls http://0.0.0.0:2379 --data-dir /var/lib/quorate
   QUORATE_LOG_LEVEL=debug quorate serve --auto-compaction-retention=1h
   quorate serve --config-file /etc/quorate.yaml
 `;
@@ -31,31 +29,16 @@ export function command(): Command {
   command.addHelpText("after", SERVE_EXAMPLES);
   command.action(async () => {
     const readFile = configFileOf(command) === undefined ? undefined : (await import("../../../config/config-file.ts")).readConfigFile;
-    let inputs = startInputsOf(command, readFile);
-    let resolved = resolveAll(inputs);
+    const read = (): MemberSettings => resolveAll(startInputsOf(command, readFile));
+    const resolved = read();
     if (command.getOptionValue("printConfig") === true) {
-      const messages = [...settingsLog(resolved).map(({ message }) => message), ...unknownVariableWarnings(process.env)];
-      for (const message of messages) console.error(`quorate: ${message}`);
+      for (const { message } of settingsLog(resolved)) console.error(`quorate: ${message}`);
       return printConfig(resolved.settings);
     }
     const { serve } = await import("../../../serve.ts");
-    const reread = (): MemberSettings => resolveAll(startInputsOf(command, readFile));
-    if (resolved.ignored.size > 0 || mayIgnoreFile(inputs)) {
-      const { endUnprovenExemptions } = await import("../../../config/earlier-service.ts");
-      if (await endUnprovenExemptions(resolved.settings)) {
-        inputs = startInputsOf(command, readFile);
-        resolved = resolveAll(inputs);
-      }
-    }
-    // Only a start shows whether the file's certificates and addresses can be used.
-    const withoutFile = (problem: string): MemberSettings => resolveAll(withoutEtcdFile(inputs, problem));
-    await serve(resolved, reread, mayIgnoreFile(inputs) ? withoutFile : undefined);
+    await serve(resolved, read);
   });
   return command;
-}
-
-function mayIgnoreFile({ file, exemptions }: SettingInputs): boolean {
-  return file?.overridesEtcdVariables === true && exemptions?.allows(WHOLE_FILE) === true;
 }
 
 /** Prints the effective settings as a settings file. */
