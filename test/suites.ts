@@ -52,7 +52,7 @@ const REPETITIONS = [
 export const HAS_MATRIX_CASES: readonly string[] = [
   "test/deploy/recovery.test.ts",
   ...["conformance", "members"].map((name) => `test/runtimes/${name}.test.ts`),
-  ...["jobs", "rolling", "surface"].map((name) => `test/upgrade/${name}.test.ts`),
+  ...["jobs", "rolling"].map((name) => `test/upgrade/${name}.test.ts`),
 ];
 
 /** A file belongs to the suite of the first rule that matches it. */
@@ -118,7 +118,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "test/simulation/{simulation,paper,round-trips,traps-*,s2/s2,sdk/sdk,sdk/leader-failure}.test.ts",
       "test/{conformance/one-member,cluster/crash,cluster/push,worker/serve,worker/push}.test.ts",
       "test/{cli/app,cli/app-sync,cli/dev,bugs/mutants}.test.ts",
-      "test/upgrade/{names,newest-release}.test.ts",
+      "test/upgrade/newest-release.test.ts",
     ],
   ],
   ["integration", ["test/**/*.test.ts"]],
@@ -173,8 +173,8 @@ const HEAVY = [
   "test/browser/*.test.ts",
   "test/console/{console,jobs,key-editor,keyboard,namespaces,one-connection,outage,partition,push,required-services,space,without-quorum}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
-  "test/pack/{pack,prepare,git-install,gateway-in-production,next-app,platform-guides}.test.ts",
-  "test/{clients/frameworks,docs/site,docs/sdk-pages,upgrade/surface}.test.ts",
+  "test/pack/{pack,prepare,git-install,gateway-in-production,next-app,platform-guides,released-manual}.test.ts",
+  "test/{clients/frameworks,docs/site,docs/sdk-pages}.test.ts",
   "test/{operations/routine-operations,operations/manual-procedures,upgrade/rolling,cluster/crash,cluster/faults,deploy/helm-cluster}.test.ts",
 ];
 

@@ -10,18 +10,17 @@ export interface Page {
   readonly text: string;
 }
 
-const names = readdirSync(join(PROJECT_ROOT, "docs"), { recursive: true, encoding: "utf8" }).map(withSlashes);
-
 /** The pages outside docs/, which are not part of the site. */
 export const TOP_PAGES: readonly string[] = ["README.md", "CONTRIBUTING.md", "SECURITY.md"];
 
-export const PAGES: readonly Page[] = [
-  ...TOP_PAGES,
-  ...names
-    .filter((name) => name.endsWith(".md") && !name.startsWith("."))
-    .toSorted()
-    .map((name) => `docs/${name}`),
-].map((path) => ({ path, text: readFileSync(join(PROJECT_ROOT, path), "utf8") }));
+/** The pages of a checkout. */
+export function pagesIn(root: string): Page[] {
+  const names = readdirSync(join(root, "docs"), { recursive: true, encoding: "utf8" }).map(withSlashes);
+  const inDocs = names.filter((name) => name.endsWith(".md") && !name.startsWith(".")).toSorted();
+  return [...TOP_PAGES, ...inDocs.map((name) => `docs/${name}`)].map((path) => ({ path, text: readFileSync(join(root, path), "utf8") }));
+}
+
+export const PAGES: readonly Page[] = pagesIn(PROJECT_ROOT);
 
 export interface CodeBlock {
   readonly language: string;

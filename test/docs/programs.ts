@@ -6,7 +6,10 @@ import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { PAGES, type Page, codeBlocks } from "./pages.ts";
 
-export const PAGES_WITH_PROGRAMS: readonly Page[] = PAGES.filter((page) => codeBlocks(page).some(({ language }) => language === "ts"));
+/** Whether a page has TypeScript samples. */
+export const hasProgram = (page: Page): boolean => codeBlocks(page).some(({ language }) => language === "ts");
+
+export const PAGES_WITH_PROGRAMS: readonly Page[] = PAGES.filter(hasProgram);
 
 /** Keeps the line breaks of removed text, so that the compiler reports the line numbers of the page. */
 const blank = (text: string): string => text.replace(/[^\n]/g, "");

@@ -19,6 +19,8 @@ export interface Setup {
   readonly programs?: readonly string[];
   /** URLs of a running cluster, which the steps in `after` find in `$MEMBERS`. */
   readonly members?: readonly string[];
+  /** The text of the page. Default: today's. */
+  readonly text?: string;
   /** More steps, to run after those of the page. */
   readonly after?: readonly Block[];
   readonly show?: (text: string) => void;
@@ -53,8 +55,8 @@ export const step = (code: string, prints?: string): Block => ({ code, prints, l
 export const readPage = (name: string): string => readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
 
 /** @throws Error if a command fails, or prints something other than the page says */
-export async function followPage(name: string, { tarballs, command, programs = [], members, after = [], show }: Setup): Promise<void> {
-  const text = readPage(name);
+export async function followPage(name: string, setup: Setup): Promise<void> {
+  const { tarballs, command, programs = [], members, text = readPage(name), after = [], show } = setup;
   const home = tempDir("getting-started");
   const [clone, bin, terminals] = [join(home, "quorate"), join(home, "bin"), join(home, "terminals")];
   for (const folder of [clone, bin, terminals]) mkdirSync(folder);

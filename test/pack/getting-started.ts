@@ -3,9 +3,8 @@ import { describe, expect, test } from "vitest";
 import { blocksOf, commandsOf } from "../../docs/examples/session.ts";
 import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
 import { PAGES, type Page, codeBlocks } from "../docs/pages.ts";
-import { followPage, readPage, step } from "./follow-page.ts";
-import { INSTALL_MS, packedClient, packedServer } from "./install.ts";
-import { LARGE_GUIDES, PLATFORM_GUIDES, testGuides } from "./test-guides.ts";
+import { readPage } from "./follow-page.ts";
+import { LARGE_GUIDES, PLATFORM_GUIDES, testGuides, testReadmeApp } from "./test-guides.ts";
 
 const pageAt = (wanted: string): Page => PAGES.find(({ path }) => path === wanted)!;
 const samplesOf = (path: string): string[] => codeBlocks(pageAt(path)).map(({ code }) => code);
@@ -13,12 +12,7 @@ const samplesOf = (path: string): string[] => codeBlocks(pageAt(path)).map(({ co
 describe("getting started", () => {
   testGuides(FROM_EMPTY_FOLDER.filter((page) => !PLATFORM_GUIDES.includes(page)));
 
-  test("the app of the README works as written", { timeout: 4 * INSTALL_MS }, () =>
-    followPage("../../README.md", {
-      tarballs: [packedServer().tarball, packedClient().tarball],
-      after: [step("curl -XPOST http://127.0.0.1:3000/orders", '{"invoice":1}…sending invoice 1…')],
-    }),
-  );
+  testReadmeApp(pageAt("README.md").text);
 
   test("the README has the app of the quick start, and installs it with the same commands", () => {
     const appOf = (path: string): string[] => samplesOf(path).filter((code) => /^(\/\/ (invoices|app)\.ts|npm init)/.test(code));

@@ -5,7 +5,7 @@ import { DEPTH } from "../helpers/depth.ts";
 import { runtime } from "../helpers/runtimes.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { AFTER_GUIDE } from "./after-guides.ts";
-import { followPage } from "./follow-page.ts";
+import { followPage, readPage, step } from "./follow-page.ts";
 import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
 
@@ -21,12 +21,24 @@ async function startMembers(): Promise<readonly string[]> {
   return cluster.urls;
 }
 
+/** Defines a test that the app of a README sends its invoice. */
+export function testReadmeApp(text: string): void {
+  test("the app of the README works as written", { timeout: 4 * INSTALL_MS }, () =>
+    followPage("README.md", {
+      text,
+      tarballs: [packedServer().tarball, packedClient().tarball],
+      after: [step("curl -XPOST http://127.0.0.1:3000/orders", '{"invoice":1}…sending invoice 1…')],
+    }),
+  );
+}
+
 /** Defines a test for each page. */
-export function testGuides(pages: readonly string[]): void {
+export function testGuides(pages: readonly string[], textOf: (page: string) => string = readPage): void {
   test.for(pages)("%s works as written", { timeout: 4 * INSTALL_MS }, async (page, { skip }) => {
     if (LARGE_GUIDES.includes(page) && DEPTH < 1) skip("runs only at full depth, because of its downloads");
     const deno = ["deno.md", "gateway.md"].includes(page) ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
     await followPage(page, {
+      text: textOf(page),
       tarballs: [packedServer().tarball, packedClient().tarball],
       ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
       ...(page === "nextjs-vercel.md" && { members: await startMembers() }),

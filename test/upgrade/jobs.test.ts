@@ -49,7 +49,7 @@ describe.skipIf(!hasRelease(WITHOUT_REPORTS))(`with the release ${WITHOUT_REPORT
   });
 });
 
-const WITH_REPORTS = [...onlyInMatrix("16e4028e", "e37e182e", "4f778c2a", "05ebb5c5"), NEWEST_RELEASE];
+const WITH_REPORTS = [...onlyInMatrix("16e4028e", "e37e182e", "4f778c2a", "05ebb5c5", "ac7dc8f2"), NEWEST_RELEASE];
 
 describe.skipIf(!WITH_REPORTS.every(hasRelease)).each(WITH_REPORTS)(`with the release %s (${NEEDS_HISTORY})`, (release) => {
   testRetryControl(() => startStoreOf(release));

@@ -198,7 +198,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE)).each(onlyInMatrix(FIRST_RELEASE))(`a
   );
 });
 
-const WITH_JOBS = [...onlyInMatrix("16e4028e", "e37e182e", "4f778c2a", "05ebb5c5"), NEWEST_RELEASE];
+const WITH_JOBS = [...onlyInMatrix("16e4028e", "e37e182e", "4f778c2a", "05ebb5c5", "ac7dc8f2"), NEWEST_RELEASE];
 
 describe.skipIf(!WITH_JOBS.every(hasRelease)).each(WITH_JOBS)(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
   test(
