@@ -311,7 +311,7 @@ function sharedV1Deps(local: LocalMember, cleanup: CleanupStack): SharedV1Deps {
     commit,
     isDurable: true,
     nextTick,
-    prober: checkHosts && nodeProber(new HostGuard(checkHosts, { setting: CHECK_HOSTS_FLAG, wildcardIncludesLocal: true })),
+    prober: checkHosts && nodeProber(new HostGuard(checkHosts, { setting: CHECK_HOSTS_FLAG })),
     outbound,
     hmac: platformHmac,
     schemas: { timeBudget, validateOffThread },

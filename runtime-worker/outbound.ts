@@ -42,7 +42,7 @@ export function workerOutbound({ pushHosts, pushBindings }: Settings, subrequest
 
 /** Checks the hosts of `SERVICE_CHECK_HOSTS`, over HTTP only. */
 export function workerProber({ serviceCheckHosts }: Settings, subrequests: Subrequests): Prober {
-  const guard = new HostGuard(serviceCheckHosts, { setting: "SERVICE_CHECK_HOSTS", wildcardIncludesLocal: true });
+  const guard = new HostGuard(serviceCheckHosts, { setting: "SERVICE_CHECK_HOSTS" });
   const headers = { "user-agent": "quorate-check", accept: "*/*" };
   return {
     setting: `${guard.setting} (http and https only)`,

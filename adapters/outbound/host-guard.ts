@@ -23,8 +23,6 @@ const LINK_LOCAL = ["169.254.0.0/16", "fe80::/10", "fd00:ec2::254", "100.100.100
 export interface HostGuardOptions {
   /** The setting that lists the hosts, for messages. */
   readonly setting: string;
-  /** Whether `*` includes loopback and link-local addresses, as it does for health checks in released versions. */
-  readonly wildcardIncludesLocal?: boolean;
 }
 
 export class HostGuard {
@@ -35,13 +33,11 @@ export class HostGuard {
   readonly #loopback = blocksOf(LOOPBACK);
   readonly #linkLocal = blocksOf(LINK_LOCAL);
   readonly #hasWildcard: boolean;
-  readonly #allowsAll: boolean;
 
   /** @param patterns see `isHostPattern` */
-  constructor(patterns: readonly string[], { setting, wildcardIncludesLocal = false }: HostGuardOptions) {
+  constructor(patterns: readonly string[], { setting }: HostGuardOptions) {
     this.setting = setting;
     this.#hasWildcard = patterns.includes("*");
-    this.#allowsAll = this.#hasWildcard && wildcardIncludesLocal;
     const isBlock = (pattern: string): boolean => isIP(pattern.split("/")[0]!) !== 0;
     this.#listed = blocksOf(patterns.filter(isBlock));
     for (const pattern of patterns.filter((one) => !isBlock(one))) {
@@ -54,7 +50,7 @@ export class HostGuard {
   refusal(url: URL): string | undefined {
     const host = hostOf(url);
     const isAddress = isIP(host) !== 0;
-    if (this.#allowsAll || (isAddress ? has(this.#listed, host) : this.#listsName(host))) return undefined;
+    if (isAddress ? has(this.#listed, host) : this.#listsName(host)) return undefined;
     if (!this.#hasWildcard) return `${host} is not allowed by ${this.setting}`;
     const isLocal = isAddress ? this.#localKind(host) !== undefined : isLocalhost(host);
     return isLocal ? `${host} is not allowed by ${this.setting}: * does not include local addresses` : undefined;
@@ -64,7 +60,7 @@ export class HostGuard {
   addressRefusal(name: string, address: string): string | undefined {
     const bare = address.replace(/%.*/, ""); // without the zone of an IPv6 address
     const kind = this.#localKind(bare);
-    if (kind === undefined || this.#allowsAll || has(this.#listed, bare)) return undefined;
+    if (kind === undefined || has(this.#listed, bare)) return undefined;
     if (kind === "loopback" && isLocalhost(name) && this.#listsName(name)) return undefined;
     return `${name} resolves to the ${kind} address ${bare}, which is not allowed by ${this.setting}`;
   }

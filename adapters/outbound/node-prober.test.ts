@@ -5,14 +5,14 @@ import { HostGuard, isHostPattern } from "./host-guard.ts";
 import { nodeProber } from "./node-prober.ts";
 
 const serviceProber = (hosts: string[]) =>
-  nodeProber(new HostGuard(hosts, { setting: "--hosts", wildcardIncludesLocal: true }), async () => [{ address: "127.0.0.1", family: 4 }]);
+  nodeProber(new HostGuard(hosts, { setting: "--hosts" }), async () => [{ address: "127.0.0.1", family: 4 }]);
 
 describe("allowed hosts", () => {
   const allows = (hosts: string, url: string): boolean => serviceProber(hosts.split(",")).allows(new URL(url));
 
   test.each([
     ["*", "http://anything/"],
-    ["*", "http://169.254.169.254/latest"],
+    ["*,127.0.0.1", "http://127.0.0.1/"],
     ["api.internal", "https://API.internal:8443/health"],
     ["*.internal", "tcp://db.internal:5432"],
     ["10.0.0.0/8", "http://10.1.2.3/"],
@@ -25,6 +25,9 @@ describe("allowed hosts", () => {
   });
 
   test.each([
+    ["*", "http://127.0.0.1/"],
+    ["*", "tcp://localhost:5432"],
+    ["*", "http://[fe80::1]/"],
     ["api.internal", "http://api.internal.example/"],
     ["*.internal", "http://internal/"],
     ["*.internal", "http://notinternal/"],
@@ -45,7 +48,7 @@ describe("allowed hosts", () => {
 });
 
 describe("probes", () => {
-  const prober = serviceProber(["*"]);
+  const prober = serviceProber(["*", "127.0.0.1"]);
   const ends: (() => void)[] = [];
   afterEach(() => ends.splice(0).forEach((end) => end()));
 
@@ -77,7 +80,8 @@ describe("probes", () => {
     const refused = "app.test resolves to the loopback address 127.0.0.1, which is not allowed by --hosts";
     expect(await probe("app.test", "app.test")).toEqual({ refused });
     expect(await probe("app.test,127.0.0.1", "app.test")).toBeNull();
-    expect([await probe("*", "app.test"), await probe("localhost", "localhost")]).toEqual([null, null]);
+    expect(await probe("*", "app.test")).toEqual({ refused });
+    expect(await probe("localhost", "localhost")).toBeNull();
   });
 
   test("a closed port and a silent server are not", async () => {
