@@ -18,6 +18,7 @@ import { storeUrl } from "./transport/store-url.ts";
 import { uncached } from "./transport/uncached.ts";
 import { refuseBatch, withoutBatchOffer } from "./transport/without-batches.ts";
 import { acrossRequests } from "./transport/request-context.ts";
+import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 
 /** Options of `edgeReplica`. */
 export interface EdgeOptions {
@@ -98,6 +99,7 @@ const CONDITION = /^(idempotency-key|quorate-(?!min-revision|namespace)|if-)/;
  * @throws QuorateError `badField`
  */
 export function edgeReplica(options: EdgeOptions): EdgeHandler {
+  refuseUnknown("edgeReplica", options, ["url", "fetch", "maxAge", "bytesMax", "now"]);
   const replica = new EdgeReplica(options);
   return (request, context) => replica.result(request, context);
 }

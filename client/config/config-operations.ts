@@ -13,7 +13,7 @@ import {
   readPastConfig,
 } from "../../core/recipes/config/config.ts";
 import { withPublicationLimit } from "../../core/recipes/config/limits.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, optionalMs } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import * as local from "../operations/recipes-here.ts";
@@ -104,6 +104,7 @@ export async function acknowledgeConfig(
   options: CallOptions & { ttl?: Duration | undefined } = {},
 ): Promise<void> {
   refuseUnknown("acknowledgeConfig", options, ["signal", "ttl"]);
+  optionalMs(options.ttl, "ttl");
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
   return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, alwaysRetried(context.host)), options.signal),

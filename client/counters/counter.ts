@@ -11,7 +11,7 @@ import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { putOnce } from "../operations/put-once.ts";
 import { retriedIfRecognized } from "../wire/request-id.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**
  * Adds to a counter and returns the total. After an error with an unknown outcome, calling it again can add twice, unless both calls have
@@ -37,7 +37,8 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
  * @param ifRevision only if it was last changed at this revision; 0: only if it does not exist
  * @throws QuorateError `conflict` if it has been changed
  */
-export function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
+export async function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
+  refuseOptions("counter.set", ifRevision);
   return runOperation("setCounter", local.setCounter, [context, name, value, ifRevision], () =>
     setCounterBy(putOnce, context, name, value, ifRevision),
   );
@@ -86,6 +87,7 @@ export class Sequence {
 
   /** Returns the next number. Numbers that a failed call may have reserved are skipped. @throws QuorateError as `addToCounter` does */
   async next(): Promise<bigint> {
+    refuseOptions("sequence.next", arguments[0]);
     const number = await this.#reservations.run(this.#name, {
       tryLocally: (awaited) => {
         if (this.#next <= this.#last) return this.#next++;

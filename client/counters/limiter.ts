@@ -10,7 +10,7 @@ import { SharedRequests } from "../operations/shared-requests.ts";
 import { deleteLimit } from "../operations/deletion.ts";
 import { takeFromLimit } from "./limit.ts";
 import { limitState, resetSubject } from "./limit-subject.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { CallOrder } from "../operations/call-order.ts";
 
 /** Maximum number of subjects that are remembered in memory. */
@@ -18,9 +18,8 @@ const SUBJECTS_MAX = 10_000;
 const RETRY_MS = 1_000;
 /** A request that has not even failed this long after its timeout was dropped by the host. */
 const OVERDUE_MARGIN_MS = 100;
-const BAD_FALLBACK = 'onError must be "allow", "deny" or { local }';
 
-/** Options of a `Limiter`. Unless it has both `limit` and `per`, it uses the rule that is stored for its name. */
+/** Options of a `Limiter`. It has both `limit` and `per`, or neither: then it uses the rule that is stored for its name. */
 export interface LimiterOptions extends Partial<Rule> {
   /** Reserve up to this many tokens per request, and spend them locally. Unused ones are lost after `for`. */
   reserve?: number | undefined;
@@ -70,6 +69,7 @@ export class Limiter {
 
   /** Creates a limiter, without sending a request. @throws QuorateError `badField` */
   constructor(context: RecipeContext, name: string, options: LimiterOptions = {}) {
+    checkOptions(options);
     const { limit, per, burst, onError } = options;
     this.#context = context;
     this.#name = name;
@@ -82,7 +82,6 @@ export class Limiter {
     this.#inFlight = new SharedRequests(context.host, this.#timeoutMs + OVERDUE_MARGIN_MS);
     if (this.#rule !== undefined) rateOf(this.#rule);
     if (typeof onError === "object") rateOf(onError.local);
-    warnUnused(context, options);
   }
 
   /**
@@ -90,6 +89,7 @@ export class Limiter {
    * @throws QuorateError `badField`; `conflict` if there is no rule; `invalidAuthToken`, `permissionDenied`
    */
   async take(subject: string, n = 1, signal?: AbortSignal): Promise<LimiterAnswer> {
+    refuseOptions("limiter.take", n, signal);
     const { reserve } = this.#options;
     checkCount(n, "n"); // before any are taken from a block
     if (reserve === undefined) return this.#request(subject, n, n, signal);
@@ -129,7 +129,6 @@ export class Limiter {
 
   /** Deletes the stored rule, and what all subjects have taken. */
   async delete(options?: CallOptions): Promise<void> {
-    refuseUnknown("limiter.delete", options, ["signal"]);
     const blocks = [...this.#blocks];
     await this.#order.run(() => deleteLimit(this.#context, this.#name, options), { signal: options?.signal });
     for (const [subject, block] of blocks) this.#discard(subject, block);
@@ -188,28 +187,27 @@ export class Limiter {
     const { onError = "deny" } = this.#options;
     if (onError === "allow") return { ok: true, remaining: 0, retryAfterMs: 0, by: "error" };
     if (onError === "deny") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
-    if (typeof onError !== "object") throw errBadField("onError", `the store is unavailable, and ${BAD_FALLBACK}`);
     const { ok, remaining, retryAfterMs, next } = take(rateOf(onError.local), this.#local.get(subject), host.monotonicMs(), n);
     if (next !== null) remember(this.#local, subject, next);
     return { ok, remaining, retryAfterMs, by: "error" };
   }
 }
 
-/** Warns about options that are unknown, or have no effect without another. */
-function warnUnused(context: RecipeContext, options: LimiterOptions): void {
-  const { host } = context;
-  const { limit, per, burst, reserve, onError = "deny" } = options;
+/** Refuses options that are unknown, or have no effect without another. @throws QuorateError `badField` */
+function checkOptions(options: LimiterOptions): void {
   refuseUnknown("limiter", options, ["limit", "per", "burst", "reserve", "for", "onError", "timeout", "patience"]);
-  // Half a rule is not merged with the stored one, because overriding that needs a verb that the program may lack.
-  if (limit === undefined || per === undefined) {
-    refuseUnknown('a limiter without both "limit" and "per" uses the stored rule, and', { limit, per, burst }, []);
+  const { limit, per, burst, reserve, onError = "deny" } = options;
+  if ((limit ?? per ?? burst) !== undefined && (limit === undefined || per === undefined)) {
+    const missing = limit === undefined ? "limit" : "per";
+    throw errBadField(missing, `${missing} is missing: a limiter has both limit and per, or no part of a rule to use the stored one`);
   }
-  if (reserve === undefined) refuseUnknown('a limiter without "reserve"', { for: options.for }, []);
-  if (typeof onError === "object") refuseUnknownInRule(onError.local);
-  else if (!["allow", "deny"].includes(onError)) {
-    // It is refused only when it is needed, because the limiter works until then.
-    host.warn?.(`a limiter will throw while the store is unavailable: ${BAD_FALLBACK}`, "limiter onError");
-  }
+  if (reserve === undefined && options.for !== undefined)
+    throw errBadField("for", "for has no effect without reserve: remove it, or set reserve");
+  if (onError === "allow" || onError === "deny") return;
+  if (onError?.local === undefined)
+    throw errBadField("onError", `onError must be "allow", "deny" or { local }; it is ${JSON.stringify(onError)}`);
+  refuseUnknown("onError", onError, ["local"]);
+  refuseUnknownInRule(onError.local);
 }
 
 /** Sets an entry, and evicts the least recently set one if the map is full. */

@@ -19,7 +19,7 @@ import { callOf, pathWith } from "../wire/calls.ts";
 import { deadlineOf, poll, pollOnce } from "../operations/polls.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-import { warnUnusedByEntry } from "./entry-options.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 function pathOf(name: string): string {
@@ -33,7 +33,7 @@ interface BarrierMessage {
 
 /** Closes a barrier, unless it is already closed. @throws QuorateError `badField`, `sessionLost` */
 export async function closeBarrier(context: RecipeContext, name: string, options: CloseOptions = {}): Promise<Closing> {
-  warnUnusedByEntry(context, "barrier.close", options, "owner");
+  checkAcquireOptions("barrier.close", options, ["owner"]);
   const store = operationStore(context);
   const { session, ttl, id, owner, signal } = options;
   // Without a session to open, it is a single transaction.

@@ -15,6 +15,7 @@ import { callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 
 function resourceOf(name: string, body?: Bytes): Resource<Leadership> {
   return {
@@ -31,7 +32,8 @@ function resourceOf(name: string, body?: Bytes): Resource<Leadership> {
  * already has.
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
-export function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
+export async function campaign(context: RecipeContext, name: string, value: Bytes, options: AcquireOptions = {}): Promise<Leadership> {
+  checkAcquireOptions("election.campaign", options, ["wait"]);
   return acquireSeparately(context, "elections", name, options, (own) =>
     withWaitTimeout(context, own, (given) =>
       runOperation("campaign", local.campaign, [context, name, value, given], (store) =>
@@ -45,13 +47,13 @@ export function campaign(context: RecipeContext, name: string, value: Bytes, opt
  * Like `campaign`, but returns a ticket on timeout. The candidate stays queued as long as its session is renewed. Another call with the
  * same session continues that candidature, so it can be used to check whether the session leads.
  */
-export function queueForElection(
+export async function queueForElection(
   context: RecipeContext,
   name: string,
   value: Bytes,
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
-  refuseUnknown("election.join", options, ["ttl", "id", "session", "wait", "signal"]);
+  checkAcquireOptions("election.join", options, ["wait"]);
   return runOperation("queueForElection", local.queueForElection, [context, name, value, options], (store) =>
     acquireOrQueue(context, store, resourceOf(name, value), options),
   );
@@ -71,7 +73,8 @@ export function resumeCampaign(
 }
 
 /** Resigns or stops campaigning, given only the lease. Idempotent. */
-export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+export async function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  refuseUnknown("releaseCandidature", options, ["keepsLease"]);
   return runOperation("releaseCandidature", local.releaseCandidature, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
@@ -100,6 +103,7 @@ export async function runAsLeader(
   work: (leadership: Leadership) => Promise<void>,
   options: AcquireOptions = {},
 ): Promise<void> {
+  checkAcquireOptions("runAsLeader", options, ["wait"]);
   const { signal, session } = options;
   const ending = await keepTrying(context.host, { signal, isAwaited: () => true }, async (): Promise<PromiseSettledResult<void>> => {
     for (;;) {

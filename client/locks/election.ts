@@ -7,6 +7,7 @@ import { campaign, queueForElection, releaseCandidature, resumeCampaign, transfe
 import { CallOrder } from "../operations/call-order.ts";
 import { encodeNow, type Codec } from "../keys/values.ts";
 import { type ValueSource, decodeValue, tryDecode, withValue } from "../keys/decode.ts";
+import { refuseOptions, withoutOptions } from "../../core/recipes/unknown-options.ts";
 
 /** A candidate with its decoded value. */
 export interface ElectionCandidate<T> extends Omit<Candidate, "value"> {
@@ -54,17 +55,20 @@ export function electionOf<T, In>(context: RecipeContext, name: string, codec: C
     campaign: async (value, options) => campaign(context, name, await codec.encode(value), options),
     join: async (value, options) => queueForElection(context, name, await codec.encode(value), options),
     resume: (lease, options) => resumeCampaign(context, name, lease, options),
-    release: (lease) => releaseCandidature(context, name, lease),
-    transfer: (lease) => transferElection(context, name, lease),
+    release: withoutOptions("election.release", (lease) => releaseCandidature(context, name, lease)),
+    transfer: withoutOptions("election.transfer", (lease) => transferElection(context, name, lease)),
     async proclaim(leadership, value) {
+      refuseOptions("election.proclaim", arguments[2]);
       const encoded = encodeNow(codec, value);
       await leadership.proclaim(await encodings.run(() => encoded));
     },
     async leader() {
+      refuseOptions("election.leader", arguments[0]);
       const { leader } = await electionState(context, name);
       return leader && withJson({ ...leader, value: await decodeValue(codec, leader.value, () => sourceOf(leader)) });
     },
     async state() {
+      refuseOptions("election.state", arguments[0]);
       const { leader, line, revision } = await electionState(context, name);
       return { leader: leader && (await decode(leader)), line: await Promise.all(line.map(decode)), revision };
     },

@@ -8,9 +8,11 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
-export function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
+export async function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
+  refuseUnknown("fence", options, ["signal"]);
   return runOperation("checkFence", local.checkFence, [context, name, fence, options], async (store) => {
     let highest = fence;
     try {

@@ -18,6 +18,7 @@ import type { ClientStore, TxnOptions } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
 import { parseResponse, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
+import { refuseOptions } from "../../core/recipes/unknown-options.ts";
 
 /** Other clients may be waiting for the lock. */
 const QUEUEING: Queueing = { lane: "release" };
@@ -46,12 +47,14 @@ export class LockHold<Values = unknown> extends Hold {
 
   /** Starts a transaction that takes effect only while the lock is held. @throws QuorateError `sessionLost` */
   txn(): LockTxn {
+    refuseOptions("hold.txn", arguments[0]);
     if (this.isReleased) throw errSessionLost(RELEASED, { lease: this.lease });
     return new LockTxn(this.context, this, this.#commits);
   }
 
   /** Releases the lock as `Hold.release` does, after the commits of `txn()` that have begun. */
   override async release(): Promise<void> {
+    refuseOptions("hold.release", arguments[0]);
     if (this.#commits.size > 0) await Promise.allSettled(this.#commits);
     await super.release();
   }

@@ -19,6 +19,8 @@ import type { LockHold } from "./lock-hold.ts";
 import type { InferredLockOptions, LockWork, OptionsOrWork, WorkOrOptions } from "./lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./lock-reads.ts";
 import { refuseNested, runUnderLock } from "./nested-locks.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 
 /**
  * Waits for a lock, acquires it, and reads keys in the same request.
@@ -40,7 +42,8 @@ export function acquireLock<Given, const Read extends LockRead>(
   name: string,
   options?: InferredLockOptions<Given, Read>,
 ): Promise<Hold>;
-export function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
+export async function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
+  checkAcquireOptions("lock", options, ["wait", "owner", "read"]);
   return acquireSeparately(context, "locks", name, options, (own) => {
     refuseNested(context, name, own);
     return acquireAndRead(context, name, own, requestAndWait);
@@ -61,12 +64,14 @@ export function tryLock<Given, const Read extends LockRead>(
   name: string,
   options?: InferredLockOptions<Given, Read>,
 ): Promise<Hold | null>;
-export function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
+export async function tryLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
+  checkAcquireOptions("tryLock", options, ["owner", "read"]);
   return acquireSeparately(context, "locks", name, options, (own) => acquireAndRead(context, name, own, requestIfFree));
 }
 
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
-export function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
+export async function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
+  checkAcquireOptions("queueForLock", options, ["wait", "owner"]);
   return acquireSeparately(context, "locks", name, options, (own) => {
     refuseNested(context, name, own);
     return runOperation("queueForLock", local.queueForLock, [context, name, own], (store) =>
@@ -79,14 +84,21 @@ export function queueForLock(context: RecipeContext, name: string, options: Lock
  * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
-export function resumeLock(context: RecipeContext, name: string, lease: LeaseId, options: WaitOptions = {}): Promise<Hold | LockTicket> {
+export async function resumeLock(
+  context: RecipeContext,
+  name: string,
+  lease: LeaseId,
+  options: WaitOptions = {},
+): Promise<Hold | LockTicket> {
+  refuseUnknown("resumeLock", options, ["wait", "signal"]);
   return runOperation("resumeLock", local.resumeLock, [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, lockResource(name), lease, options),
   );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
-export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+export async function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  refuseUnknown("releaseLock", options, ["keepsLease"]);
   return runOperation("releaseLock", local.releaseLock, [context, name, lease, options], (store) =>
     releaseByLease(context, store, lockResource(name), lease, options),
   );
@@ -97,6 +109,7 @@ export function releaseLock(context: RecipeContext, name: string, lease: LeaseId
  * @returns the former holder; null if there was none
  */
 export async function breakLock(context: RecipeContext, name: string): Promise<LockEntry | null> {
+  refuseOptions("breakLock", arguments[2]);
   const store = operationStore(context);
   if (store === undefined) return breakInClient(context, name);
   const path = pathWith(lockResource(name).at, { force: true, id: randomLease(context) });

@@ -6,12 +6,14 @@ import { withWaitTimeout } from "../operations/operation.ts";
 import { pollOnce, rejoining } from "../operations/polls.ts";
 import { acquireLock } from "./lock.ts";
 import { timeoutAsWait } from "./timeout-as-wait.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 
 /**
  * Waits for several locks and acquires all or none. `wait` is the total timeout.
  * @throws QuorateError `badField` if a name occurs twice; `held`, `sessionLost`
  */
-export function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
+export async function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
+  checkAcquireOptions("locks", options, ["wait", "owner"]);
   return withWaitTimeout(context, timeoutAsWait(options), (given) =>
     rejoining(context, given, (untilMs, isFirst) =>
       pollOnce(context, { untilMs, signal: given.signal, isFirst }, (_waitMs, _isLast, nowMs) => {

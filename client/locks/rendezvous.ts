@@ -17,7 +17,7 @@ import { mustLeave } from "./must-leave.ts";
 import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operations/polls.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-import { warnUnusedByEntry } from "./entry-options.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 /** One party of a complete round. */
@@ -74,7 +74,7 @@ export async function enterRendezvous(
   options: AcquireOptions = {},
 ): Promise<Rendezvous> {
   const limited = timeoutAsWait(options);
-  warnUnusedByEntry(context, "rendezvous.enter", limited, "wait");
+  checkAcquireOptions("rendezvous.enter", limited, ["wait"]);
   const met = await withWaitTimeout(context, limited, (given) =>
     runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
       const found = await rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, true));
@@ -92,7 +92,7 @@ export async function queueForRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous | RendezvousTicket> {
-  warnUnusedByEntry(context, "rendezvous.join", options, "wait");
+  checkAcquireOptions("rendezvous.join", options, ["wait"]);
   const found = await withWaitTimeout(context, options, (given) =>
     runOperation("queueForRendezvous", local.queueForRendezvous, [context, name, parties, given], (store) =>
       rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, false)),

@@ -13,6 +13,8 @@ import { callOf } from "../wire/calls.ts";
 import { takeOver } from "../session/hold.ts";
 import { type Resource, changeHold, createdIn, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 
 function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Resource<ReadHold | WriteHold> {
   return {
@@ -40,6 +42,7 @@ async function acquireInMode<T extends ReadHold | WriteHold | RwTicket>(
   options: RwOptions,
   acquire: (options: RwOptions) => Promise<T>,
 ): Promise<T> {
+  checkAcquireOptions(`rwlock.${mode}`, options, ["wait", "owner"]);
   const { session } = options;
   session?.check();
   if (session?.listClaims(prefixOf("rw", name)).some((key) => key.endsWith(mode === "read" ? "w" : "r")))
@@ -116,19 +119,21 @@ export function queueForRw(
  * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
-export function resumeRw(
+export async function resumeRw(
   context: RecipeContext,
   name: string,
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
+  refuseUnknown("rwlock.resume", options, ["wait", "signal"]);
   return runOperation("resumeRw", local.resumeRw, [context, name, lease, options], (store) =>
     resumeAcquisition<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
-export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+export async function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  refuseUnknown("releaseRw", options, ["keepsLease"]);
   return runOperation("releaseRw", local.releaseRw, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );

@@ -11,6 +11,8 @@ import { runOperation, withWaitTimeout } from "../operations/operation.ts";
 import { unless } from "../wire/calls.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { checkAcquireOptions } from "./entry-options.ts";
 
 function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = {}): Resource<Hold> {
   return {
@@ -27,7 +29,8 @@ function resourceOf(name: string, { permits, limit, owner }: SemaphoreOptions = 
  * Waits for permits and acquires them. Another call with the same `id` returns the same hold.
  * @throws QuorateError `held` on timeout; `conflict` if the limit is different, too low, or not set; `sessionLost`, `badField`
  */
-export function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
+export async function acquirePermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold> {
+  checkAcquireOptions("acquirePermits", options, ["wait", "owner", "permits", "limit"]);
   return acquireSeparately(context, "sem", name, options, (own) =>
     withWaitTimeout(context, own, (given) =>
       runOperation("acquirePermits", local.acquirePermits, [context, name, given], (store) =>
@@ -38,7 +41,8 @@ export function acquirePermits(context: RecipeContext, name: string, options: Se
 }
 
 /** Acquires permits without waiting. Returns null if too few are free or other clients are waiting. */
-export function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
+export async function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
+  checkAcquireOptions("tryPermits", options, ["owner", "permits", "limit"]);
   return acquireSeparately(context, "sem", name, options, (own) =>
     runOperation("tryPermits", local.tryPermits, [context, name, own], (store) =>
       unless("held", acquireOrLeave(context, store, resourceOf(name, own), { ...own, wait: 0 }), null),
@@ -47,7 +51,12 @@ export function tryPermits(context: RecipeContext, name: string, options: Semaph
 }
 
 /** Like `acquirePermits`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
-export function queueForPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | SemaphoreTicket> {
+export async function queueForPermits(
+  context: RecipeContext,
+  name: string,
+  options: SemaphoreOptions = {},
+): Promise<Hold | SemaphoreTicket> {
+  checkAcquireOptions("queueForPermits", options, ["wait", "owner", "permits", "limit"]);
   return acquireSeparately(context, "sem", name, options, (own) =>
     runOperation("queueForPermits", local.queueForPermits, [context, name, own], (store) =>
       acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, own), own),
@@ -59,19 +68,21 @@ export function queueForPermits(context: RecipeContext, name: string, options: S
  * Resumes a hold or a ticket by its lease, and renews it. A ticket continues to wait.
  * @throws QuorateError `sessionLost` if it no longer exists
  */
-export function resumePermits(
+export async function resumePermits(
   context: RecipeContext,
   name: string,
   lease: LeaseId,
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
+  refuseUnknown("semaphore.resume", options, ["wait", "signal"]);
   return runOperation("resumePermits", local.resumePermits, [context, name, lease, options], (store) =>
     resumeAcquisition<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
   );
 }
 
 /** Releases permits or leaves the wait queue, given only the lease. Idempotent. */
-export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+export async function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
+  refuseUnknown("releasePermits", options, ["keepsLease"]);
   return runOperation("releasePermits", local.releasePermits, [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );

@@ -7,33 +7,38 @@ import type { OperationStore } from "../wire/wire.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { runOperation } from "./operation.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**
  * Deletes a queue with its messages in all states, its settings and its condition. Waiting consumers continue to wait, and the name can be
  * used again at once.
  */
-export function deleteQueue(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+export async function deleteQueue(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("queue.delete", options, ["signal"]);
   return runOperation("deleteQueue", local.deleteQueue, [context, name, options], (store) =>
     sendDelete(context, store, `/v1/queues/${segmentOf(name)}`, options),
   );
 }
 
 /** Deletes a topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
-export function deleteTopic(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+export async function deleteTopic(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("topic.delete", options, ["signal"]);
   return runOperation("deleteTopic", local.deleteTopic, [context, name, options], (store) =>
     sendDelete(context, store, `/v1/topics/${segmentOf(name)}`, options),
   );
 }
 
 /** Deletes a semaphore with its limit. @throws QuorateError `held` if it has holders or waiting clients, unless `force` is set */
-export function deleteSemaphore(context: RecipeContext, name: string, options: DeleteSemaphoreOptions = {}): Promise<void> {
+export async function deleteSemaphore(context: RecipeContext, name: string, options: DeleteSemaphoreOptions = {}): Promise<void> {
+  refuseUnknown("semaphore.delete", options, ["force", "signal"]);
   return runOperation("deleteSemaphore", local.deleteSemaphore, [context, name, options], (store) =>
     sendDelete(context, store, pathWith(`/v1/semaphores/${segmentOf(name)}`, { force: options.force }), options),
   );
 }
 
 /** Deletes the rule of a rate limit, and what all its subjects have taken. */
-export function deleteLimit(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+export async function deleteLimit(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("limiter.delete", options, ["signal"]);
   return runOperation("deleteLimit", local.deleteLimit, [context, name, options], (store) =>
     sendDelete(context, store, `/v1/limits/${segmentOf(name)}/.rule`, options),
   );

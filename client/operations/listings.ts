@@ -13,6 +13,7 @@ import {
 import type { OperationStore } from "../wire/wire.ts";
 import { operationStore } from "./operation.ts";
 import { sendRead } from "../wire/calls.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Reads the instances of all services that the caller may read. A failure is always an error, and never an empty list. */
 export async function listAllServices(
@@ -33,6 +34,7 @@ export async function listAllServices(
 
 /** Reads all schedules that the caller may read. */
 export async function listSchedules(context: RecipeContext, options: ReadOptions = {}): Promise<ScheduleState[]> {
+  refuseUnknown("listSchedules", options, ["signal", "serializable", "minRevision"]);
   try {
     return await readSchedules(context, options);
   } catch (error) {

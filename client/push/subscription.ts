@@ -4,7 +4,8 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import type { SubscriptionSource } from "../../core/recipes/push/subscription-events.ts";
 import { callOf, unless } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
-import { type Target, type TargetSettings, pushServer, sendCommand } from "./target.ts";
+import { type Target, type TargetSettings, checkTarget, pushServer, sendCommand } from "./target.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 export type { SubscriptionSource };
 
@@ -49,22 +50,28 @@ export async function setSubscription(
   spec: SubscriptionSpec,
   options: CallOptions = {},
 ): Promise<DeclaredSubscription> {
+  refuseUnknown("subscriptions.put", options, ["signal"]);
+  refuseUnknown("a subscription", spec, ["source", "queue", "target"]);
+  checkTarget(spec.target);
   const call = callOf<DeclaredSubscription>("PUT", subscriptionPath(name), "source", spec, alwaysRetried(context.host));
   return pushServer(context).call(call, options.signal);
 }
 
 /** Reads a subscription. @returns null if it does not exist */
 export async function getSubscription(context: RecipeContext, name: string, options: CallOptions = {}): Promise<Subscription | null> {
+  refuseUnknown("subscriptions.get", options, ["signal"]);
   return unless("keyAbsent", pushServer(context).call(callOf<Subscription>("GET", subscriptionPath(name), "source"), options.signal), null);
 }
 
 /** Lists all subscriptions. */
 export async function listSubscriptions(context: RecipeContext, options: CallOptions = {}): Promise<Subscription[]> {
+  refuseUnknown("subscriptions.list", options, ["signal"]);
   return pushServer(context).call(callOf<Subscription[]>("GET", "/v1/subscriptions", "map"), options.signal);
 }
 
 /** Deletes a subscription, if it exists. Its queue keeps its messages and its target. */
 export async function deleteSubscription(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("subscriptions.delete", options, ["signal"]);
   return sendCommand(context, "DELETE", subscriptionPath(name), options);
 }
 

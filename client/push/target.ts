@@ -1,12 +1,13 @@
 /** Push targets: the server takes the messages of a queue and sends them to an address. See core/recipes/push. */
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import type { Duration } from "../../core/recipes/durations.ts";
+import { type Duration, optionalMs } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import { callOf, unless } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
 import { queuePath } from "../queues/queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Where the messages of a queue are sent, and how. It has exactly one of `url`, `service` and `binding`. */
 export interface Target {
@@ -116,17 +117,44 @@ export interface RotateOptions extends CallOptions {
   keep?: Duration | undefined;
 }
 
+/** @internal Refuses unknown settings, and durations without a unit. The store checks the rest. @throws QuorateError `badField` */
+export function checkTarget(target: Target | undefined): void {
+  refuseUnknown("a target", target, [
+    "url",
+    "service",
+    "binding",
+    "path",
+    "timeout",
+    "concurrency",
+    "rate",
+    "backoff",
+    "maxAttempts",
+    "contentType",
+    "protocol",
+    "headers",
+    "secret",
+  ]);
+  const { timeout, rate, backoff } = target ?? {};
+  refuseUnknown("rate", rate, ["limit", "per"]);
+  refuseUnknown("backoff", backoff, ["min", "max"]);
+  const durations = { timeout, "rate.per": rate?.per, "backoff.min": backoff?.min, "backoff.max": backoff?.max };
+  for (const [field, duration] of Object.entries(durations)) optionalMs(duration, field);
+}
+
 /**
  * Declares where the messages of a queue are pushed. Declaring the same again changes nothing.
  * @throws QuorateError `badField`, also if the operator does not allow the host
  */
 export async function setTarget(context: RecipeContext, queue: string, target: Target, options: CallOptions = {}): Promise<DeclaredTarget> {
+  refuseUnknown("queue.pushTo", options, ["signal"]);
+  checkTarget(target);
   const call = callOf<DeclaredTarget>("PUT", targetPath(queue), "secret", target, alwaysRetried(context.host));
   return pushServer(context).call(call, options.signal);
 }
 
 /** Reads the target of a queue, without its secret. @returns null if the queue has none */
 export async function getTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<TargetState | null> {
+  refuseUnknown("target.get", options, ["signal"]);
   return unless("keyAbsent", pushServer(context).call(callOf<TargetState>("GET", targetPath(queue), "paused"), options.signal), null);
 }
 
@@ -135,36 +163,45 @@ export async function getTarget(context: RecipeContext, queue: string, options: 
  * @throws QuorateError `keyAbsent` if there is no target
  */
 export async function targetAttempts(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<TargetAttempt[]> {
+  refuseUnknown("target.attempts", options, ["signal"]);
   return pushServer(context).call(callOf<TargetAttempt[]>("GET", `${targetPath(queue)}/attempts`, "map"), options.signal);
 }
 
 /** Lists the targets of all queues. */
 export async function listTargets(context: RecipeContext, options: CallOptions = {}): Promise<TargetState[]> {
+  refuseUnknown("listTargets", options, ["signal"]);
   return pushServer(context).call(callOf<TargetState[]>("GET", "/v1/targets", "map"), options.signal);
 }
 
 /** Removes the target of a queue, if it has one. The queue keeps its messages. */
-export function removeTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+export async function removeTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("target.remove", options, ["signal"]);
   return sendCommand(context, "DELETE", targetPath(queue), options);
 }
 
 /** Stops pushing. Messages stay in the queue, and requests in progress finish. @throws QuorateError `keyAbsent` if there is no target */
-export function pauseTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+export async function pauseTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("target.pause", options, ["signal"]);
   return sendCommand(context, "POST", `${targetPath(queue)}/pause`, options);
 }
 
 /** Continues pushing after a pause. @throws QuorateError `keyAbsent` if there is no target */
-export function resumeTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+export async function resumeTarget(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("target.resume", options, ["signal"]);
   return sendCommand(context, "POST", `${targetPath(queue)}/resume`, options);
 }
 
 /** Returns the secret that signs the requests of a target. @throws QuorateError `keyAbsent` if there is no target */
 export async function targetSecret(context: RecipeContext, queue: string, options: CallOptions = {}): Promise<string> {
+  refuseUnknown("target.secret", options, ["signal"]);
   return (await pushServer(context).call(callOf<Secret>("GET", `${targetPath(queue)}/secret`, "secret"), options.signal)).secret;
 }
 
 /** Replaces the secret of a target. @returns the new one @throws QuorateError `keyAbsent` if there is no target; `badField` */
-export async function rotateSecret(context: RecipeContext, queue: string, { signal, ...change }: RotateOptions = {}): Promise<string> {
+export async function rotateSecret(context: RecipeContext, queue: string, options: RotateOptions = {}): Promise<string> {
+  refuseUnknown("target.rotate", options, ["secret", "keep", "signal"]);
+  const { signal, ...change } = options;
+  optionalMs(change.keep, "keep");
   const call = callOf<Secret>("POST", `${targetPath(queue)}/rotate`, "secret", change, alwaysRetried(context.host));
   return (await pushServer(context).call(call, signal)).secret;
 }
@@ -174,7 +211,8 @@ export async function rotateSecret(context: RecipeContext, queue: string, { sign
  * @param id the ID that was returned when the message was added
  * @returns false if it is not delayed, for example because it has become due
  */
-export function cancelMessage(context: RecipeContext, queue: string, id: string, options: CallOptions = {}): Promise<boolean> {
+export async function cancelMessage(context: RecipeContext, queue: string, id: string, options: CallOptions = {}): Promise<boolean> {
+  refuseUnknown("queue.cancel", options, ["signal"]);
   const cancel = async (): Promise<boolean> => {
     await sendCommand(context, "DELETE", `${queuePath(queue)}/delayed/${segmentOf(id, "id")}`, options);
     return true;

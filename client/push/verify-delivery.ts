@@ -7,13 +7,14 @@ import { decodeBase64 } from "../../core/bytes/base64.ts";
 import { type Bytes, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { timingSafeEqual } from "../../core/bytes/hmac.ts";
 import { QuorateError, errBadField } from "../../core/errors.ts";
-import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
+import { type Duration, milliseconds, optionalMs } from "../../core/recipes/durations.ts";
 import { acknowledgedBy } from "../../core/recipes/queues/queue-flight.ts";
 import type { TxnRequest } from "../../core/store/command.ts";
 import { platformHmac } from "./hmac.ts";
 import { type HeaderReader, type NodeRequest, requestBody, requestHeaders } from "./request-parts.ts";
 import type { Guard } from "../keys/txn.ts";
 import { type Codec, text } from "../keys/values.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 const SECRET_PREFIX = "whsec_";
 /** The store sends two during a rotation. */
@@ -68,8 +69,18 @@ export function verifyDelivery<T>(
   request: Request | NodeRequest,
   options: VerifyOptions & { codec: Pick<Codec<T>, "decode"> },
 ): Promise<PushedMessage<T>>;
-export function verifyDelivery(request: Request | NodeRequest, options: VerifyOptions & CodecOption): Promise<PushedMessage<unknown>> {
+export async function verifyDelivery(
+  request: Request | NodeRequest,
+  options: VerifyOptions & CodecOption,
+): Promise<PushedMessage<unknown>> {
+  checkVerifyOptions("verifyDelivery", options);
   return verifyParts(requestHeaders(request), () => requestBody(request), options);
+}
+
+/** Refuses unknown options, and a tolerance without a unit. @throws QuorateError `badField` */
+export function checkVerifyOptions(call: string, options: Omit<VerifyOptions, "secret"> & CodecOption & { secret: unknown }): void {
+  refuseUnknown(call, options, ["secret", "codec", "tolerance", "now"]);
+  optionalMs(options.tolerance, "tolerance");
 }
 
 interface CodecOption {

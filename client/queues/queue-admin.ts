@@ -9,13 +9,15 @@ import { runOperation } from "../operations/operation.ts";
 import { parseResponse, requireField, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 interface StateMessage extends QueueState {
   readonly oldestAgeMs: number | null;
 }
 
 /** Counts the messages in each state. */
-export function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
+export async function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
+  refuseUnknown("queue.state", options, ["signal", "serializable", "minRevision"]);
   return runOperation("queueState", local.queueState, [context, name, options], async (store) => {
     const { oldestAgeMs: _, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
     return requireField(state, "oldestAtMs");
@@ -23,7 +25,8 @@ export function queueState(context: RecipeContext, name: string, options: ReadOp
 }
 
 /** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
-export function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
+export async function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
+  refuseUnknown("redriveDead", options, ["id", "asOf", "signal"]);
   return runOperation("redriveDead", local.redriveDead, [context, name, options], async (store) => {
     const { id, signal } = options;
     const dead = `${queuePath(name)}/dead`;
@@ -59,7 +62,8 @@ function oneIn(body: string): number {
 }
 
 /** Deletes the dead messages. @returns their number */
-export function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
+export async function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
+  refuseUnknown("purgeDead", options, ["signal"]);
   return runOperation("purgeDead", local.purgeDead, [context, name, options], async (store) => {
     const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, alwaysRetried(context.host));
     return (await store.call(call, options.signal)).count;
@@ -71,7 +75,8 @@ export function purgeDead(context: RecipeContext, name: string, options: CallOpt
  * it first to start over.
  * @throws QuorateError `badField`
  */
-export function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+export async function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+  refuseUnknown("a condition", gate, ["kind", "mode", "open", "size", "item", "group"]);
   return runOperation("setGate", local.setGate, [context, name, gate], async (store) => {
     const { kind, open, mode } = gate;
     // The store rejects fields of other kinds, which a gate copied from another one can have.
@@ -85,7 +90,8 @@ export function setGate(context: RecipeContext, name: string, gate: Gate): Promi
 }
 
 /** Reads the condition of a queue; null if there is none. One that is met is opened first. */
-export function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
+export async function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
+  refuseUnknown("condition.get", options, ["signal", "serializable", "minRevision"]);
   return runOperation("readGate", local.readGate, [context, name, options], (store) =>
     unless("keyAbsent", sendRead<Gate>(store, conditionPath(name), "kind", options), null),
   );

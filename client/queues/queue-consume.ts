@@ -16,6 +16,7 @@ import { describeError } from "../jobs/describe-error.ts";
 import { logFailedMessage } from "./consumer-log.ts";
 import { handleMessage } from "./message-writes.ts";
 import { isPromiseLike, logRejection } from "../../core/recipes/callbacks.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 const CONCURRENCY_MAX = 100;
 /** How long a consumer that stops waits for the outcome of its last take. Abandoning that would use up a delivery of each claimed message. */
@@ -47,6 +48,7 @@ export async function consumeMessages(
   handle: (delivery: Delivery) => Promise<unknown>,
   options: ConsumeOptions = {},
 ): Promise<void> {
+  refuseUnknown("consumeMessages", options, ["concurrency", "visibilityMs", "consumer", "onError", "signal"]);
   const { concurrency = 1, visibilityMs = VISIBILITY_MS, consumer, signal } = options;
   checkConcurrency(concurrency);
   const working = new Set<Promise<void>>();

@@ -8,6 +8,7 @@ import { withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { whyNotRenewed } from "../../core/recipes/session/late-renewal.ts";
 import { abortQuietly } from "../../core/recipes/when-aborted.ts";
 import { acknowledge, extendMessage, rejectMessage } from "./queue-operations.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Extensions per visibility timeout. This leaves time for two more attempts if the first one fails. */
 const EXTENSIONS = 3;
@@ -91,6 +92,7 @@ export class Delivery {
 
   /** Acknowledges the message. @throws QuorateError `receiptExpired` if it is too late */
   async ack(options: CallOptions = {}): Promise<void> {
+    refuseUnknown("message.ack", options, ["signal"]);
     await this.#ended(() => acknowledge(this.#context, this.#name, this.#receipt, options));
     this.#isSettled = true;
   }
@@ -109,6 +111,7 @@ export class Delivery {
 
   /** Extends the visibility timeout, counted from now. @throws QuorateError `receiptExpired`, `badField` */
   async extend(visibilityMs = this.#visibilityMs, options: CallOptions = {}): Promise<void> {
+    refuseUnknown("message.extend", options, ["signal"]);
     await this.#move(async () => {
       const sentMs = (this.#extendingSince ??= this.#context.host.monotonicMs());
       this.#receipt = await extendMessage(this.#context, this.#name, this.#receipt, visibilityMs, options);

@@ -7,6 +7,7 @@ import { callOf, pathWith, unless } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
 import { queuePath } from "./queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of `Queue.delayed`. */
 export interface ListMessagesOptions extends CallOptions {
@@ -21,34 +22,40 @@ export interface ListDeadOptions extends ListMessagesOptions {
 }
 
 /** Lists dead letters, in the order in which they were added to the queue. */
-export function listDead(context: RecipeContext, name: string, options?: ListDeadOptions): Promise<Peeked[]> {
+export async function listDead(context: RecipeContext, name: string, options?: ListDeadOptions): Promise<Peeked[]> {
+  refuseUnknown("dead.list", options, ["limit", "after", "signal"]);
   return list(context, name, "dead", options);
 }
 
 /** Lists the messages that are delayed or wait for a retry, earliest first. */
-export function listDelayed(context: RecipeContext, name: string, options?: ListMessagesOptions): Promise<DelayedMessage[]> {
+export async function listDelayed(context: RecipeContext, name: string, options?: ListMessagesOptions): Promise<DelayedMessage[]> {
+  refuseUnknown("queue.delayed", options, ["limit", "signal"]);
   return list(context, name, "delayed", options);
 }
 
 /** Lists the messages that wait for a retry, in the order in which they were added to the queue. */
-export function listRetries(context: RecipeContext, name: string, options?: ListDeadOptions): Promise<DelayedMessage[]> {
+export async function listRetries(context: RecipeContext, name: string, options?: ListDeadOptions): Promise<DelayedMessage[]> {
+  refuseUnknown("retries.list", options, ["limit", "after", "signal"]);
   return list(context, name, "retries", options);
 }
 
 /** Counts the messages that wait for a retry. */
 export async function countRetries(context: RecipeContext, name: string, options?: CallOptions): Promise<number> {
+  refuseUnknown("retries.count", options, ["signal"]);
   const call = callOf<{ count: number }>("GET", `${queuePath(name)}/retries/count`, "count");
   return (await serverOf(context, "listing messages").call(call, options?.signal)).count;
 }
 
 /** Makes all messages that wait for a retry visible. @returns their number */
 export async function runRetries(context: RecipeContext, name: string, options?: CallOptions): Promise<number> {
+  refuseUnknown("retries.runAll", options, ["signal"]);
   const call = callOf<{ count: number }>("POST", `${queuePath(name)}/retries/run`, "count", undefined, alwaysRetried(context.host));
   return (await serverOf(context, "retrying messages").call(call, options?.signal)).count;
 }
 
 /** Makes one message visible. @returns false if it does not wait for a retry */
 export async function runRetry(context: RecipeContext, name: string, id: string, options?: CallOptions): Promise<boolean> {
+  refuseUnknown("retries.run", options, ["signal"]);
   const call = callOf<void>(
     "POST",
     `${queuePath(name)}/retries/${segmentOf(id, "id")}/run`,
@@ -74,11 +81,13 @@ export async function* listQueues(context: RecipeContext, prefix = ""): AsyncGen
  * @returns false if there is none with this ID
  */
 export async function deleteDead(context: RecipeContext, name: string, id: string, options?: CallOptions): Promise<boolean> {
+  refuseUnknown("dead.delete", options, ["signal"]);
   return (await unless("keyAbsent", remove(context, name, `dead/${segmentOf(id, "id")}`, options), false)) !== false;
 }
 
 /** Deletes the messages in all states. */
-export function purgeMessages(context: RecipeContext, name: string, options?: CallOptions): Promise<void> {
+export async function purgeMessages(context: RecipeContext, name: string, options?: CallOptions): Promise<void> {
+  refuseUnknown("queue.purge", options, ["signal"]);
   return remove(context, name, "messages", options);
 }
 

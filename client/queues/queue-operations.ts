@@ -21,6 +21,7 @@ import { sendMessages } from "./queue-puts.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { warnIgnored } from "../warnings.ts";
 import { withUnit } from "../../core/recipes/durations.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Longest poll of a store that may hibernate, since a poll keeps it awake. A busy queue still needs one request for each take. */
 const AWAKE_POLL_MS = 1_000;
@@ -75,7 +76,8 @@ function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
  * Takes the available messages. If the response is lost, claimed messages are redelivered after their visibility timeout.
  * @throws QuorateError `badField`; `receiptExpired`, with the expired ones in `details.receipts`
  */
-export function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
+export async function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
+  refuseUnknown("takeMessages", options, ["max", "visibilityMs", "consumer", "pop", "acknowledge", "signal"]);
   return runOperation("takeMessages", local.takeMessages, [context, name, options], (store) =>
     store.call(takeCall(context, name, options, 0), options.signal),
   );
@@ -199,7 +201,8 @@ function takeCall(
  * that are made at the same moment share a request.
  * @throws QuorateError `receiptExpired` if it is too late; `badField`
  */
-export function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
+export async function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
+  refuseUnknown("acknowledge", options, ["signal"]);
   return runOperation("acknowledge", local.acknowledge, [context, name, receipt, options], (store) =>
     sendAcknowledgement(store, `${queuePath(name)}/ack`, receipt, options.signal),
   );
@@ -209,13 +212,14 @@ export function acknowledge(context: RecipeContext, name: string, receipt: strin
  * Extends a message's visibility timeout, counted from now. If you retry because the response was lost, count from the first call.
  * @returns the new receipt, which replaces the old one @throws QuorateError `receiptExpired`; `badField`
  */
-export function extendMessage(
+export async function extendMessage(
   context: RecipeContext,
   name: string,
   receipt: string,
   visibilityMs: number,
   options: CallOptions = {},
 ): Promise<string> {
+  refuseUnknown("extendMessage", options, ["signal"]);
   return runOperation("extendMessage", local.extendMessage, [context, name, receipt, visibilityMs, options], async (store) => {
     const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", {
       receipt,
@@ -226,7 +230,8 @@ export function extendMessage(
 }
 
 /** Returns a message to the queue, or dead-letters it. @throws QuorateError `receiptExpired`; `badField` */
-export function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
+export async function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
+  refuseUnknown("rejectMessage", options, ["delayMs", "dead", "reason", "signal"]);
   const { delayMs: delay, dead, reason, signal } = options;
   return runOperation("rejectMessage", local.rejectMessage, [context, name, receipt, options], (store) =>
     store.call(

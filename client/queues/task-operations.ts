@@ -6,6 +6,7 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { putOnce } from "../operations/put-once.ts";
+import { refuseOptions } from "../../core/recipes/unknown-options.ts";
 
 /**
  * Sets the specification of a task for its workers.
@@ -13,6 +14,7 @@ import { putOnce } from "../operations/put-once.ts";
  * @throws QuorateError `conflict` if it has been changed
  */
 export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
+  refuseOptions("task.direct", ifRevision);
   const bytes = asBytes(spec);
   return runOperation("directTask", local.directTask, [context, name, bytes, ifRevision], () =>
     directTaskBy(putOnce, context, name, bytes, ifRevision),

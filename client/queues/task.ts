@@ -15,6 +15,7 @@ import type { Duration } from "../../core/recipes/durations.ts";
 import { CallOrder } from "../operations/call-order.ts";
 import { encodeNow, type Codec } from "../keys/values.ts";
 import { tryDecode } from "../keys/decode.ts";
+import { refuseOptions, withoutOptions } from "../../core/recipes/unknown-options.ts";
 
 /** A task whose specification has type `T`. */
 export interface Task<T, In = T> {
@@ -40,12 +41,16 @@ export function taskOf<T, In>(context: RecipeContext, name: string, codec: Codec
   const order = new CallOrder(context.host);
   return {
     async direct(spec, ifRevision) {
+      refuseOptions("task.direct", arguments[2]);
       const encoded = encodeNow(codec, spec);
       return order.run(async () => directTask(context, name, await encoded, ifRevision));
     },
     // The progress is copied, because the caller may change it before it is sent.
-    report: async (worker, { ...progress }, session) => order.runShared(() => reportProgress(context, name, worker, progress, session.id)),
+    report: withoutOptions("task.report", async (worker, { ...progress }, session) =>
+      order.runShared(() => reportProgress(context, name, worker, progress, session.id)),
+    ),
     async state() {
+      refuseOptions("task.state", arguments[0]);
       const state = await taskState(context, name);
       if (state.spec === null) return { ...state, spec: null };
       const what = `the specification of the task ${JSON.stringify(name)}`;
@@ -59,7 +64,7 @@ export function taskOf<T, In>(context: RecipeContext, name: string, codec: Codec
       };
     },
     whenChanged: ((after: number, options?: CallOptions) => taskChange(context, name, after, options)) as Task<T>["whenChanged"],
-    forget: (worker) => order.run(() => forgetWorker(context, name, worker)),
-    delete: () => order.run(() => deleteTask(context, name)),
+    forget: withoutOptions("task.forget", (worker) => order.run(() => forgetWorker(context, name, worker))),
+    delete: withoutOptions("task.delete", () => order.run(() => deleteTask(context, name))),
   };
 }

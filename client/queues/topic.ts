@@ -23,7 +23,7 @@ import { TopicAcks } from "./topic-acks.ts";
 import { TopicCheckpoints } from "./topic-checkpoints.ts";
 import { type SavedCursor, afterLoss, parseCursor } from "./topic-cursor.ts";
 import { CallOrder } from "../operations/call-order.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { type ValueSource, tryDecode, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
 
@@ -88,12 +88,15 @@ export class Topic<T, In = T> {
 
   /** Sets the retention of the events that are published from now on. Default: one day, and any number. */
   async setRetention(retention: Partial<Retention>): Promise<void> {
+    refuseOptions("topic.setRetention", arguments[1]);
     const copy = { ...retention };
     await this.#retentions.run(() => setRetention(this.#context, this.#name, copy));
   }
 
   /** Reads up to `limit` events without waiting. Without `after` and `consumer`, it starts at the oldest retained one. */
-  async read({ consumer, ...options }: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
+  async read(given: SubscribeOptions & { limit?: number } = {}): Promise<TopicPage<T>> {
+    refuseUnknown("topic.read", given, ["after", "consumer", "limit", "signal"]);
+    const { consumer, ...options } = given;
     const { cursor, checkpoints, acks } = await this.#openConsumer(consumer, options.after, options.signal);
     const after = parseAfter(options.after ?? cursor?.after ?? 0);
     const page = checkpoints?.read(options) ?? readEvents(this.#context, this.#name, { ...options, after });
@@ -108,7 +111,6 @@ export class Topic<T, In = T> {
 
   /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
   delete(options?: CallOptions): Promise<void> {
-    refuseUnknown("topic.delete", options, ["signal"]);
     return deleteTopic(this.#context, this.#name, options);
   }
 

@@ -18,7 +18,7 @@ import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 
 /** Options for joining a group. */
@@ -112,11 +112,13 @@ export class Membership {
 
   /** Changes this member's data. */
   async update(data: unknown): Promise<void> {
+    refuseOptions("membership.update", arguments[1]);
     await this.#registration.update((value) => ({ ...value, data }));
   }
 
   /** Leaves the group. */
   async leave(): Promise<void> {
+    refuseOptions("membership.leave", arguments[0]);
     this.#following.close();
     await this.#registration.leave();
   }

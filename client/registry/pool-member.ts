@@ -3,7 +3,7 @@ import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type NodeStatus, checkNode, poolPrefix } from "../../core/recipes/registry/pools.ts";
 import type { Value } from "../../core/recipes/registry/registry.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { REPORT_TOLERANCE } from "../../core/recipes/registry/two-choices.ts";
 import { keepTrying } from "../../core/recipes/background-work.ts";
@@ -59,6 +59,7 @@ export class PoolMember {
    * @throws QuorateError `badField`
    */
   report(status: NodeStatus): void {
+    refuseOptions("member.report", arguments[1]);
     const latest = { ...this.#latest, ...status };
     checkNode(latest);
     this.#latest = latest;
@@ -70,11 +71,13 @@ export class PoolMember {
    * may be frozen afterwards.
    */
   async flush(): Promise<void> {
+    refuseOptions("member.flush", arguments[0]);
     await this.#reporting;
   }
 
   /** Removes the node from the pool. */
   async leave(): Promise<void> {
+    refuseOptions("member.leave", arguments[0]);
     await this.#registration.leave();
   }
 

@@ -7,12 +7,14 @@ import { Session, checkLease } from "../../core/recipes/session/session.ts";
 import { operationStore } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { revokeWithMethod } from "./revoke-with.ts";
+import { refuseOptions } from "../../core/recipes/unknown-options.ts";
 
 const NOT_A_HOLD =
   "resume needs the object of hold.toJSON(): pass JSON text through JSON.parse, and the ID of a lease to resumeLock or resumeSession";
 
 /** Takes over a hold from another process, and renews it. @throws QuorateError `sessionLost` */
 export async function resumeHold(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<Hold> {
+  refuseOptions("resume", signal);
   return new Hold(context, await takeOver(context, hold, signal), Number(hold.fence));
 }
 

@@ -9,17 +9,6 @@ import type { AcquireOptions, Ticket } from "../../core/recipes/locks/acquisitio
 import { prefixOf } from "../../core/recipes/names.ts";
 import { within } from "../../core/recipes/scope.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
-import { timeoutAsWait } from "../locks/timeout-as-wait.ts";
-import { warnOnce } from "../warnings.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-
-/** The options beyond those of every acquisition. */
-const OPTIONS_BY_KIND: Readonly<Record<string, readonly string[]>> = {
-  locks: ["owner", "read"],
-  rw: ["owner"],
-  sem: ["owner", "permits", "limit"],
-  elections: ["data"],
-};
 
 /**
  * Calls `acquire` with options under which it cannot get the entry of another call.
@@ -30,13 +19,10 @@ export async function acquireSeparately<O extends AcquireOptions, T extends Hold
   context: RecipeContext,
   kind: string,
   name: string,
-  given: O,
+  options: O,
   acquire: (options: O) => Promise<T>,
 ): Promise<T> {
-  const options = timeoutAsWait(given);
-  const { session, timeout, ...others } = options as O & { readonly timeout?: unknown };
-  if (timeout !== undefined) warnOnce('acquiring ignores the option "timeout": use "wait"');
-  refuseUnknown<Record<string, unknown>>("acquiring", others, ["wait", "ttl", "id", "signal", ...(OPTIONS_BY_KIND[kind] ?? [])]);
+  const { session } = options;
   if (session === undefined) return acquire(options);
   const prefix = prefixOf(kind, name);
   if (session.listClaims(prefix).length === 0) {

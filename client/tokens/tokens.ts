@@ -8,6 +8,7 @@ import type { Fetch } from "../transport/http-store.ts";
 import { timeAt } from "../transport/store-clock.ts";
 import { uncached } from "../transport/uncached.ts";
 import { parseProblem } from "../wire/v1.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 export { TOKEN_VERBS } from "../../core/tokens/scope.ts";
 export { type AllowedRequest, type Restriction, attenuate, isScopedToken, readToken } from "../../core/tokens/scoped-token.ts";
@@ -32,7 +33,9 @@ function basePathOf(path: string): string {
  * @param url the URL of the request, including the query, on the server that issued the token
  * @throws QuorateError `badField`
  */
-export async function presign(url: string, { token, method = "GET", ttl = "5m" }: PresignOptions): Promise<string> {
+export async function presign(url: string, options: PresignOptions): Promise<string> {
+  refuseUnknown("presign", options, ["token", "method", "ttl"]);
+  const { token, method = "GET", ttl = "5m" } = options;
   const link = new URL(url);
   const basePath = basePathOf(link.pathname);
   const exp = Math.floor((timeAt(link.origin + basePath) + milliseconds(ttl, "ttl")) / 1_000);

@@ -75,8 +75,11 @@ export function withUnit(ms: number | undefined): string | undefined {
   return ms === undefined ? undefined : `${Math.round(ms)}ms`;
 }
 
+/** The TTL of an instance that stays until it is removed: 100 years. With a lease, it is replaced and removed like any other instance. */
+export const UNLIMITED_TTL = "36500d";
+
 /** The maximum TTL of a hold, and of a registry entry. */
-export type LongestTtl = "1h" | "7d";
+export type LongestTtl = "1h" | typeof UNLIMITED_TTL;
 
 /**
  * Converts the TTL of a hold to whole seconds, rounded up: from 2 s to 1 h, by default 15 s.

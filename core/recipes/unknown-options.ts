@@ -24,6 +24,23 @@ export function refuseUnknown<Options extends object>(
 }
 
 /**
+ * For a call that has no options. Other values are left alone, because a method may serve as a callback, as in `names.map(q.schedules.get)`.
+ * @param given the arguments in whose place a program without type checks may pass options
+ * @throws QuorateError `badField`
+ */
+export function refuseOptions(call: string, ...given: unknown[]): void {
+  for (const value of given) if (typeof value === "object" && value !== null) refuseUnknown(call, value, []);
+}
+
+/** Applies `refuseOptions` to the argument that follows the parameters of an arrow function, which has no `arguments`. */
+export function withoutOptions<Args extends unknown[], T>(call: string, run: (...args: Args) => Promise<T>): (...args: Args) => Promise<T> {
+  return async (...args) => {
+    refuseOptions(call, args[run.length]);
+    return run(...args);
+  };
+}
+
+/**
  * An instance of a class, such as a hold or a `Request`, may be passed for its `signal`. The test holds for objects of another realm too,
  * such as those of a test runner's sandbox.
  */

@@ -2,7 +2,7 @@
 import type { Context, MiddlewareHandler } from "hono";
 import { handleMessage } from "../../client/queues/message-writes.ts";
 import type { Codec } from "../../client/keys/values.ts";
-import { type PushedMessage, type VerifyOptions, verifyParts } from "../../client/push/verify-delivery.ts";
+import { type PushedMessage, type VerifyOptions, checkVerifyOptions, verifyParts } from "../../client/push/verify-delivery.ts";
 import { isReason } from "../../core/errors.ts";
 import { httpError } from "./call-store.ts";
 
@@ -19,6 +19,7 @@ export interface DeliveryOptions<T = string> extends Omit<VerifyOptions, "secret
  * and with 422 if the message has another type. The handler acknowledges the message with any 2xx response.
  */
 export function delivery<T = string>(options: DeliveryOptions<T>): MiddlewareHandler<{ Variables: { message: PushedMessage<T> } }> {
+  checkVerifyOptions("delivery", options);
   return async (c, next) => {
     const secret = typeof options.secret === "function" ? await options.secret(c) : options.secret;
     try {

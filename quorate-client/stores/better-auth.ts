@@ -3,6 +3,7 @@ import type { Client, TxnDone, TxnFound } from "../../client/client.ts";
 import { digest } from "../digest.ts";
 import { checkPrefix } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";
+import { refuseOptions } from "../../core/recipes/unknown-options.ts";
 
 /** The value of every counter. The count is the key's version, which the store increments, so concurrent calls never conflict. */
 const COUNTER = "\0counter";
@@ -28,6 +29,7 @@ export interface BetterAuthStorage {
  * @param prefix the prefix of its keys, which must not be empty @throws QuorateError `badField`
  */
 export function betterAuthStorage(client: Client, prefix: string): BetterAuthStorage {
+  refuseOptions("betterAuthStorage", arguments[2]);
   const keys = client.keys(checkPrefix(prefix));
   return {
     get: async (key) => {

@@ -3,6 +3,7 @@ import type { Client } from "../../client/client.ts";
 import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";
+import { refuseOptions } from "../../core/recipes/unknown-options.ts";
 
 /** Keyv's storage adapter interface. Keyv builds its other features, such as namespaces, on it. */
 export interface KeyvStore {
@@ -24,6 +25,7 @@ export interface KeyvStore {
  * @param prefix the prefix of its keys, which must not be empty @throws QuorateError `badField`
  */
 export function keyvStore(client: Client, prefix: string): KeyvStore {
+  refuseOptions("keyvStore", arguments[2]);
   const keys = client.keys(checkPrefix(prefix));
   // Keyv 5 assigns `namespace` to its store and leaves clearing it to the store. The property must not exist before that: Keyv 6 would
   // then stop adding namespaces to its keys.

@@ -2,6 +2,7 @@
 import { type Client, Limiter, type LimiterOptions, resetLimit } from "../../client/client.ts";
 import { errBadField, errUnsupported } from "../../core/errors.ts";
 import { nameFrom } from "../digest.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of `rateLimitStore`. @interface */
 export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" | "patience" | "reserve" | "for">;
@@ -34,6 +35,7 @@ export interface RateLimitStore {
  * @param name the name of the limit in the store
  */
 export function rateLimitStore(client: Client, name: string, options: RateLimitStoreOptions = {}): RateLimitStore {
+  refuseUnknown("rateLimitStore", options, ["onError", "timeout", "reserve", "for", "patience"]);
   let rule: { readonly limit: number; readonly windowMs: number; readonly limiter: Limiter } | undefined;
   return {
     init: ({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }) => {

@@ -311,7 +311,7 @@ export async function resetLimit(context: RecipeContext, name: string, subject: 
   await commit(context, txnOf([], [deleteOp(oneKey(subjectKey(name, subject))), ...recordOps(context)]), options);
 }
 
-/** Warns about fields that a rule does not have. */
+/** Refuses fields that a rule does not have. @throws QuorateError `badField` */
 export function refuseUnknownInRule(rule: Rule | undefined): void {
   refuseUnknown("the rule of a rate limit", rule, ["limit", "per", "burst"]);
 }

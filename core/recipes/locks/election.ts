@@ -27,7 +27,7 @@ import {
   acquireOrLeave,
 } from "./acquisition.ts";
 import { LatestWrite } from "../latest-write.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 import { withJson } from "../with-json.ts";
 
 const KIND = "elections";
@@ -79,6 +79,7 @@ export class Leadership extends Hold {
    * @throws QuorateError `sessionLost` if this is no longer the leader
    */
   async proclaim(value: Bytes): Promise<void> {
+    refuseOptions("leadership.proclaim", arguments[1]);
     const { key, lease, session } = this;
     if (this.context.store.hasTxnExtras === true) {
       // A member has a new object for each request. Reading the revision of the value saves it a transaction that would fail.
@@ -98,6 +99,7 @@ export class Leadership extends Hold {
 
   /** Resigns. The next candidate becomes the leader at once. */
   async resign(): Promise<void> {
+    refuseOptions("leadership.resign", arguments[0]);
     await this[Symbol.asyncDispose]();
   }
 }
@@ -119,6 +121,7 @@ export async function campaignUnder(
   options: AcquireOptions,
   name: string,
 ): Promise<Leadership> {
+  refuseUnknown("campaignUnder", options, ["wait", "ttl", "id", "session", "signal"]);
   const entry = await acquireOrLeave(
     context,
     leaseWaitQueue(context, prefix, () => value),

@@ -32,6 +32,7 @@ import {
   withEntry,
 } from "./acquisition.ts";
 import { withJson } from "../with-json.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "locks";
 
@@ -121,6 +122,7 @@ export async function breakLock(context: RecipeContext, name: string, asOf = 0):
 
 /** Reads who holds a lock, and who waits for it. */
 export async function lockState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<LockState> {
+  refuseUnknown("lockState", options, ["signal", "serializable", "minRevision"]);
   const request = readOf(keysUnder(prefixOf(KIND, name)), { sortTarget: "create", sortOrder: "ascend" });
   const { kvs, revision } = await readKeys(context, request, options);
   const [holder = null, ...waiting] = await inSlices(context.host, kvs.length, converted(kvs, entryIn));

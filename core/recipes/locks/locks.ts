@@ -16,6 +16,7 @@ import type { Session } from "../session/session.ts";
 import { ownerValue } from "../stored.ts";
 import { putForSession, withSession } from "./acquisition.ts";
 import { whenAborted } from "../when-aborted.ts";
+import { refuseOptions } from "../unknown-options.ts";
 
 /** See `Store.opsMax`. */
 const OPS_MAX = 128;
@@ -53,6 +54,7 @@ export class Holds {
 
   /** Releases all locks. Safe to repeat. */
   async release(): Promise<void> {
+    refuseOptions("holds.release", arguments[0]);
     if (this.#ownSession) return this.session.end(); // ends all of them at once
     for (const hold of this.holds.toReversed()) await hold.release();
   }
@@ -97,7 +99,7 @@ export async function acquireAll(
     try {
       for (const { name } of sorted) {
         const wait = until === undefined ? undefined : `${Math.ceil(Math.max(0, until - host.monotonicMs()))}ms`;
-        held.set(name, await acquire(context, name, { ...options, session, wait }));
+        held.set(name, await acquire(context, name, { ...options, session, wait, ttl: undefined, id: undefined }));
       }
     } catch (error) {
       for (const hold of held.values()) await hold.release();

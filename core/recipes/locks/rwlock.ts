@@ -34,6 +34,7 @@ import {
   untilNothingAhead,
 } from "./acquisition.ts";
 import { withJson } from "../with-json.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "rw";
 const READ = "r" as Bytes;
@@ -90,6 +91,7 @@ export class WriteHold extends Hold {
    * @throws QuorateError `sessionLost`
    */
   async downgrade(): Promise<ReadHold> {
+    refuseOptions("hold.downgrade", arguments[0]);
     this.unwatch(); // its key is about to be replaced
     const entry = await this.#toReader(this.context, this.#entry);
     const reader = new ReadHold(this.context, entry, Number(this.fence));
@@ -169,6 +171,7 @@ export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, 
 
 /** Reads who holds a lock, and who waits for it. */
 export async function rwState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<RwState> {
+  refuseUnknown("rwState", options, ["signal", "serializable", "minRevision"]);
   const layout = keysOf(name);
   const { kvs, revision } = await readKeys(context, readOf(keysUnder(layout.entryPrefix)), options);
   const entries = await inSlices(

@@ -41,6 +41,7 @@ import {
 } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 import { withJson } from "../with-json.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "sem";
 const LIMIT_MAX = 1_000_000;
@@ -185,6 +186,7 @@ function noNewEntries({ entryPrefix }: NumberedKeys, since: number): Compare {
 
 /** Reads who holds permits, and who waits for them. */
 export async function semaphoreState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<SemaphoreState> {
+  refuseUnknown("semaphoreState", options, ["signal", "serializable", "minRevision"]);
   const layout = keysOf(name);
   const { kvs, limit, admitted, revision } = await readState(context, layout, options.signal);
   const holding = holdersIn(kvs, { limit, admitted }).length;

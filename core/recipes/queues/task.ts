@@ -109,7 +109,7 @@ export async function reportProgress(
   signal?.throwIfAborted();
   const { state = "running", percent, note } = progress;
   if (!["running", "done", "failed"].includes(state)) {
-    context.host.warn?.(`task.report counts the state ${JSON.stringify(state)} as finished: use running, done or failed`);
+    throw errBadField("state", `state must be running, done or failed; it is ${JSON.stringify(state)}`);
   }
   if (percent !== undefined && !(percent >= 0 && percent <= 100)) throw errBadField("percent", "percent: must be from 0 to 100");
   if (note !== undefined && note.length > NOTE_CHARS_MAX) throw errBadField("note", `note: must have at most ${NOTE_CHARS_MAX} characters`);

@@ -30,6 +30,7 @@ import { Session, finished, revokeLater } from "./session.ts";
 import { untilOneGone } from "../until-event.ts";
 import { whenAborted } from "../when-aborted.ts";
 import { ignoreForeignKeys, mayRevoke } from "./revocation.ts";
+import { refuseOptions } from "../unknown-options.ts";
 
 /** A session's key, which is granted or still waiting. */
 export interface WaitQueueEntry {
@@ -163,6 +164,7 @@ export class Hold {
 
   /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost`, also after a forced release */
   async renew(): Promise<void> {
+    refuseOptions("hold.renew", arguments[0]);
     this.#check();
     const { renewWith, created } = this.#entry;
     try {
@@ -178,6 +180,7 @@ export class Hold {
 
   /** Acquires the hold reentrantly. Each call needs a matching `release`. @throws QuorateError `sessionLost` */
   reenter(): this {
+    refuseOptions("hold.reenter", arguments[0]);
     this.#check();
     this.#entered++;
     return this;
@@ -189,6 +192,7 @@ export class Hold {
    * @throws QuorateError if the store does not respond and the hold was resumed from a shared session: resume and release it again
    */
   async release(): Promise<void> {
+    refuseOptions("hold.release", arguments[0]);
     while (this.#committing) await this.#committing;
     if (this.#entered === 0 || --this.#entered > 0) return;
     this.unwatch();

@@ -19,6 +19,7 @@ import { isOutOfSubrequests, isTransient, isUnknown, jittered, withRetries } fro
 import { whyNotRenewed } from "./late-renewal.ts";
 import { randomLease } from "./random-lease.ts";
 import { abortQuietly, whenAborted } from "../when-aborted.ts";
+import { refuseOptions } from "../unknown-options.ts";
 
 export { randomLease };
 
@@ -149,6 +150,7 @@ export class Session {
 
   /** Continues a session of another process, and renews it. @throws QuorateError `sessionLost`, `badField` */
   static async resume(context: RecipeContext, lease: LeaseId, signal?: AbortSignal): Promise<Session> {
+    refuseOptions("resumeSession", signal);
     let sentMs = 0;
     const ttlSeconds = await renewOnce(context, lease, signal, () => (sentMs = context.host.monotonicMs()));
     const session = new Session(context, lease, ttlSeconds, sentMs);
@@ -192,7 +194,8 @@ export class Session {
   }
 
   /** Renews the session now. It is also renewed automatically. @throws QuorateError `sessionLost` */
-  renew(): Promise<void> {
+  async renew(): Promise<void> {
+    refuseOptions("session.renew", arguments[0]);
     return this.renewBy(undefined);
   }
 
@@ -249,6 +252,7 @@ export class Session {
 
   /** Revokes the session's lease and deletes its keys. If the store does not respond, that is retried in the background. */
   async end(): Promise<void> {
+    refuseOptions("session.end", arguments[0]);
     this.detach();
     if (this.#children !== undefined) await Promise.all([...this.#children].map((child) => child.end()));
     if (this.isDeferred === true) return;
