@@ -1,7 +1,7 @@
 /** Registers an instance with one request and no renewals, for deployments of functions, which do not keep running. */
 import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
+import { type Duration, UNLIMITED_TTL, holdTtlSeconds } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
 import type { Call } from "../wire/wire.ts";
@@ -17,7 +17,7 @@ export type AnnouncedService = ServiceInfo | (Omit<ServiceInfo, "address" | "por
 
 /** Options of `announceService`. */
 export interface AnnounceOptions extends CallOptions {
-  /** Time after which the instance is removed, unless it is announced again: 2 s to 7 d. Default 1 d. */
+  /** Time after which the instance is removed, unless it is announced again: at least 2 s. Default: it stays until it is withdrawn. */
   ttl?: Duration | undefined;
   /** Only clients with the same secret can replace the instance. Default: any announcement without a secret can. */
   secret?: string | undefined;
@@ -29,7 +29,7 @@ export interface AnnounceOptions extends CallOptions {
 export interface Announcement {
   /** ID of the instance, unique within its service. */
   id: string;
-  /** Time after which the instance is removed unless it is renewed, in seconds. */
+  /** Time after which the instance is removed unless it is renewed, in seconds. Without `ttl`, that is 100 years. */
   ttlSeconds: number;
   /** Pass it to `withdrawService`. */
   secret: string;
@@ -38,7 +38,7 @@ export interface Announcement {
 }
 
 /**
- * Registers an instance until its TTL expires, and leaves nothing running. Announcing the same ID again renews or replaces
+ * Registers an instance until it is withdrawn or its `ttl` ends, and leaves nothing running. Announcing the same ID again renews or replaces
  * it, so give all releases of an app one ID, such as `production`. Instances with different IDs share the traffic.
  * @throws QuorateError `conflict` if the ID belongs to another client; `badField`; `unsupported` with etcd
  */
@@ -51,8 +51,8 @@ export async function announceService(
 ): Promise<Announcement> {
   refuseUnknown("services.announce", options, ["force", ...REGISTRATION_OPTIONS]);
   warnAboutAddress(info);
-  const { ttl = "1d", secret, force, signal } = options;
-  const ttlSeconds = holdTtlSeconds(ttl, "7d");
+  const { ttl = UNLIMITED_TTL, secret, force, signal } = options;
+  const ttlSeconds = holdTtlSeconds(ttl, UNLIMITED_TTL);
   const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
   const headers = { ...headersOf(context, secret).headers, "quorate-announcement": "true" };
   const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, { headers });

@@ -100,7 +100,7 @@ describe("services.announce()", () => {
     const secret = "a-secret-of-some-length";
     expect(await announce({ secret })).toEqual(await announce({ secret }));
     await expect(announce({})).rejects.toMatchObject({ reason: "conflict" });
-    await expect(announce({ ttl: "8d" })).rejects.toThrow("from 2s to 7d");
+    await expect(announce({ ttl: "1s" })).rejects.toThrow("from 2s to");
   });
 });
 

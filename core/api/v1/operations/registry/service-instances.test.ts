@@ -47,6 +47,19 @@ test("checks that pass renew it, and it is gone when none has passed for its TTL
   expect(await listed()).toEqual([]);
 });
 
+test("an announcement without a TTL lasts until it is withdrawn, even while its check fails", async () => {
+  const { q, network } = store.client();
+  const check = { ...CHECK, interval: "1h" };
+  const { secret } = await store.run(q.services.announce("shop", "sdk", { url: URL, check }));
+  const request = { method: "PUT", headers: { "quorate-announcement": "true" }, body: JSON.stringify({ url: URL }) };
+  await store.run(network.fetch("http://store/v1/services/shop/http", request));
+  fault = "HTTP 500";
+  await store.advance(26 * 3_600_000);
+  expect(await listed()).toMatchObject([{ id: "http" }, { id: "sdk", status: "critical" }]);
+  await store.run(q.services.withdraw("shop", "sdk", secret));
+  expect(await listed()).toMatchObject([{ id: "http" }]);
+});
+
 test("a registration with another TTL is renewed in time, too", async () => {
   await put({ url: URL, check: CHECK }, "7d");
   await store.advance(10_000);
@@ -103,7 +116,7 @@ describe("is refused", () => {
     [{ url: "https://user:password@shop.example" }, "3d", "url: must not contain a user name"],
     [{ url: URL, address: "10.0.0.7" }, "3d", "address: must be left out"],
     [{ url: URL, port: 80 }, "3d", "port: must be left out"],
-    [{ url: URL }, "8d", "ttl must be from 2s to 7d"],
+    [{ url: URL }, "1s", "ttl must be from 2s to"],
     [{ address: "a", check: CHECK }, "3d", "check.url must be http"],
     [{ url: URL, check: CHECK }, "14s", "ttl: must be at least 3 times check.interval"],
   ])("%j with the TTL %s", async (body, ttl, why) => {

@@ -38,7 +38,7 @@ import {
 } from "../../../../recipes/registry/service-check.ts";
 import { errBadField, errNoSuch } from "../../../../errors.ts";
 import { inSlices } from "../../../../flow/steps.ts";
-import { milliseconds } from "../../../../recipes/durations.ts";
+import { UNLIMITED_TTL, milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import {
@@ -158,12 +158,14 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     "It is listed until it is removed, or until its TTL expires without a heartbeat. An instance that was registered without a secret is renewed by the same request, and replaced by one with another body and no secret; its heartbeats then return 409. In all other cases, a request that does not have the secret of a live instance returns 409, unless it has `force`.",
   params: entryParams,
   query: z.object({
-    ttl: ttlParam.describe('Time without a renewal after which it is removed, "2s" to "7d". Default: 30s, or 1d with `check.renews`.'),
+    ttl: ttlParam.describe(
+      'Time without a renewal after which it is removed, at least "2s". Default: 30s; 1d with `check.renews`; 100 years with `Quorate-Announcement`.',
+    ),
     force: flagParam.describe("Replace the instance with this ID even if it has another secret."),
   }),
   headers: newSecretHeader.extend({
     "quorate-announcement": flagParam.describe(
-      "Says that no heartbeats will follow, so the end of the TTL is no failure. A TTL of an hour or more says the same.",
+      "Says that no heartbeats will follow, so the instance stays until it is removed or its `ttl` ends. That end is no failure, nor is that of a TTL of an hour or more.",
     ),
   }),
   body: infoIn,
@@ -174,14 +176,16 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
   replay: replayEntered,
   handle: async (call) => {
     const { name, id } = call.params;
-    const { ttl = call.body.check?.renews === true ? CHECKED_TTL : TTL, force } = call.query;
+    const isAnnounced = call.headers["quorate-announcement"];
+    const renewedTtl = call.body.check?.renews === true ? CHECKED_TTL : TTL;
+    const { ttl = isAnnounced ? UNLIMITED_TTL : renewedTtl, force } = call.query;
     const value = checkService(withAddress(call.body));
     refuseCheck(value, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
     const target = serviceTarget(name, id);
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
-    const stored = call.headers["quorate-announcement"] ? { ...value, [ANNOUNCED]: true } : value;
-    return enterReply(call, target, { ttl, longest: "7d", defaultSecret, force }, () => stored);
+    const stored = isAnnounced ? { ...value, [ANNOUNCED]: true } : value;
+    return enterReply(call, target, { ttl, longest: UNLIMITED_TTL, defaultSecret, force }, () => stored);
   },
 }));
 
