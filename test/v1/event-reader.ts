@@ -16,7 +16,7 @@ export class EventReader {
   static async open(store: DeployedStore, path: string, init: RequestInit = {}): Promise<EventReader> {
     const stream = new EventReader();
     const reply = await store.fetch(store.url + path, { ...init, signal: stream.#hungUp.signal });
-    if (reply.headers.get("content-type") !== "text/event-stream; charset=utf-8") throw new Error(`${reply.status} ${await reply.text()}`);
+    if (reply.headers.get("content-type") !== "text/event-stream") throw new Error(`${reply.status} ${await reply.text()}`);
     stream.#reader = reply.body!.getReader();
     return stream;
   }

@@ -23,7 +23,7 @@ type StreamEvent = readonly [name: string, data: Readonly<Record<string, unknown
 async function events(path: string, count: number, action: () => Promise<unknown>, more = {}): Promise<StreamEvent[]> {
   const end = new AbortController();
   const reply = await server.fetch(server.url + path, { headers: { accept: "text/event-stream", ...more }, signal: end.signal });
-  expect(reply.headers.get("content-type")).toBe("text/event-stream; charset=utf-8");
+  expect(reply.headers.get("content-type")).toBe("text/event-stream");
   let text = "";
   const found = (): StreamEvent[] =>
     [...text.matchAll(/event: (\w+)\nid: (\d+)\ndata: (.*)\n\n/g)].map(([, name, id, data]) => [

@@ -31,7 +31,7 @@ const keysOf = (data: Change): string[] => data.events.map(({ key }) => key);
 async function events(path: string, headers: Readonly<Record<string, string>> = {}): Promise<{ next(): Promise<Received>; close(): void }> {
   const stop = new AbortController();
   const reply = await server.fetch(server.url + path, { headers: { accept: "text/event-stream", ...headers }, signal: stop.signal });
-  expect([reply.status, reply.headers.get("content-type")]).toEqual([200, "text/event-stream; charset=utf-8"]);
+  expect([reply.status, reply.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
   const chunks = reply.body!.pipeThrough(new TextDecoderStream()).getReader();
   let text = "";
   return {

@@ -94,7 +94,7 @@ describe("a wait whose headers have arrived", () => {
   test("takes nothing after its client has left", async () => {
     const headers = { "quorate-early-headers": "true" };
     const reply = await lab.time.run(lab.ask(lab.leader, "POST", "/v1/queues/q/take?wait=20s", { headers }));
-    expect([reply.status, reply.headers.get("content-type")]).toEqual([200, "text/event-stream; charset=utf-8"]);
+    expect([reply.status, reply.headers.get("content-type")]).toEqual([200, "text/event-stream"]);
     await reply.body!.cancel();
     await lab.time.run(other().queue("q").put("a"));
     await lab.time.advance(1_000);

@@ -19,8 +19,8 @@ const PING_ALIGNMENT_MS = 1_000;
 const PING = utf8Encode(": ping\n\n");
 /** Without an ETag, middleware that computes one would wait for the end of the stream. No cache sends it back, because of `no-store`. */
 export const STREAM_HEADERS = {
-  // Event streams are always UTF-8, but Python's `requests` decodes text without a charset as Latin-1.
-  "content-type": "text/event-stream; charset=utf-8",
+  // Without a charset: common clients compare the type exactly, and the format is always UTF-8.
+  "content-type": "text/event-stream",
   "cache-control": "no-store",
   "x-accel-buffering": "no",
   etag: 'W/"stream"',
