@@ -1,8 +1,8 @@
 /** Opens the client, peer and metrics addresses of a member. */
 import { GrpcServer } from "../adapters/grpc/grpc-server.ts";
 import { createMetricsApp } from "../core/api/app/create-app.ts";
-import type { Pipeline } from "../core/api/http/pipeline.ts";
-import { errStopped } from "../core/errors.ts";
+import { hasMiddleware } from "../core/api/app/mountable.ts";
+import { QuorateError, errStopped, isQuorateError } from "../core/errors.ts";
 import type { Apis } from "./apis.ts";
 import type { CleanupStack } from "./cleanup-stack.ts";
 import { advertised, type ClientUrl, addressesOf } from "./config/client-url.ts";
@@ -19,6 +19,8 @@ import type { LocalMember } from "./open-member.ts";
 import { clock, every } from "./timing.ts";
 import { refuseNamespaceCall } from "./namespaces.ts";
 
+const BYPASSES_MIDDLEWARE = "gRPC is refused, because it would bypass the middleware of this server: use HTTP, or enable authentication";
+
 export interface Listeners {
   readonly http: readonly HttpListener[];
   readonly grpc: GrpcServer;
@@ -34,7 +36,7 @@ export async function openListeners(local: LocalMember, apis: Apis, app: MemberA
   const { pipeline } = app;
   const host = hostOf(process.versions);
   const listeners: HttpListener[] = [];
-  const grpc = grpcServer(local, apis, pipeline);
+  const grpc = grpcServer(local, apis, app);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.tracker.shed(), 0) });
   cleanup.defer(() => untilPeersAreAnswered(local));
   cleanup.defer(() => Promise.all([grpc.close(() => untilWritesEnd(local)), ...listeners.map((listener) => listener.close())]));
@@ -96,7 +98,7 @@ async function listenOn(urls: readonly string[], options: HttpListenerOptions, l
 function grpcServer(
   { settings, limits, logger, tls, buffers, scheduler }: LocalMember,
   { member, main, namespaces }: Apis,
-  pipeline: Pipeline,
+  { pipeline, hono }: MemberApp,
 ): GrpcServer {
   const { served } = main;
   return new GrpcServer({
@@ -111,7 +113,13 @@ function grpcServer(
     keepAlive: keepAliveTimes(settings),
     certificateNameOf: (socket) => tls?.certificateNameOf(socket),
     refusePage: (request) => served.access.refusePage(request),
-    storeOf: (head) => (namespaces === undefined ? refuseNamespaceCall(head) : namespaces.ofCall(head)),
+    storeOf: (head) => {
+      const store = namespaces === undefined ? refuseNamespaceCall(head) : namespaces.ofCall(head);
+      if (isQuorateError(store)) return store;
+      // Checked for each call, because both can change while the server runs.
+      const isUnguarded = !(store ?? main.grpc).authenticator.isEnabled && hasMiddleware(hono);
+      return isUnguarded ? new QuorateError("permissionDenied", "permissionDenied", BYPASSES_MIDDLEWARE) : store;
+    },
     onOther: answerHttp2({ pipeline, buffers, tls }),
     isEndless: ({ method, path }) => pipeline.peek(method, path)?.kind === "stream",
     bodyMs: LISTENER_TIMES.body,

@@ -8,7 +8,10 @@ import { HostSockets, type WebSocketHelper } from "./host-sockets.ts";
 import { fetchBridge } from "../adapters/node-http/fetch-bridge.ts";
 
 export interface AppOptions {
-  /** Runs for every HTTP request, in this order. Unlike `server.app.use()`, it is installed before any port opens. gRPC bypasses it. */
+  /**
+   * Runs for every HTTP request, in this order. Unlike `server.app.use()`, it is installed before any port opens. gRPC cannot pass through
+   * middleware, so it is then refused unless authentication is on.
+   */
   readonly middleware?: readonly MiddlewareHandler[];
   /** Hono's WebSocket helper for the server in which `server.app` is mounted. Without it, only the member's own ports serve WebSockets. */
   readonly upgradeWebSocket?: WebSocketHelper;

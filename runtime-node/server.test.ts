@@ -55,7 +55,7 @@ test("a failed start releases the data directory", async () => {
   await start(settings);
 });
 
-test("middleware that is added later covers the client and metrics ports, but not gRPC", async () => {
+test("middleware that is added later covers the client and metrics ports, and closes gRPC", async () => {
   const metrics = `http://127.0.0.1:${await freePort()}`;
   const { app, urls } = await start({ "listen-client-urls": ANY_PORT, "listen-metrics-urls": [metrics] });
   const targets = [`${urls[0]}/v2/keys`, `${metrics}/health`, `${metrics}/v2/keys`];
@@ -65,7 +65,29 @@ test("middleware that is added later covers the client and metrics ports, but no
   expect(await statuses()).toEqual([200, 200, 404]);
   app.use(forbid);
   expect(await statuses()).toEqual([403, 403, 403]);
+  expect(await servesGrpc(urls[0]!)).toBe(false);
+});
+
+test("gRPC is served beside a route, but not beside middleware for one method", async () => {
+  const { app, urls } = await start({ "listen-client-urls": ANY_PORT });
+  app.get("/hello", (context) => context.text("hello"));
   expect(await servesGrpc(urls[0]!)).toBe(true);
+  app.put("/v1/*", (_, next) => next());
+  expect(await servesGrpc(urls[0]!)).toBe(false);
+});
+
+test("beside middleware, gRPC is served only for a store that has authentication", async () => {
+  const { app, urls } = await start({ "listen-client-urls": ANY_PORT, namespaces: "shop" }, { middleware: [etag()] });
+  const client = new GrpcClient(urls[0]!);
+  onTestFinished(() => client.close());
+  const statusIn = (namespace: string) => client.unary("/etcdserverpb.Maintenance/Status", EMPTY, { "quorate-namespace": namespace });
+  const refusal = { status: 7, text: expect.stringMatching(/middleware.*enable authentication/) };
+  expect(await statusIn("default")).toMatchObject(refusal);
+  const steps = { "user/add": { name: "root", password: "secret" }, "user/grant": { user: "root", role: "root" }, enable: {} };
+  for (const [path, body] of Object.entries(steps))
+    expect((await app.request(`/v3/auth/${path}`, { method: "POST", body: JSON.stringify(body) })).status).toBe(200);
+  expect(await statusIn("default")).toMatchObject({ text: "etcdserver: user name is empty" });
+  expect(await statusIn("shop")).toMatchObject(refusal);
 });
 
 test("etag middleware does not wait for the end of an event stream", async () => {

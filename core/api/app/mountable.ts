@@ -43,6 +43,12 @@ export const mountOf = (request: Request): string => mounts.get(request) ?? "";
 /** Whether middleware or routes were added to an app from `mountable`. Cheap enough to call for every request. */
 export const hasUserHandlers = (app: Pick<Hono, "routes">): boolean => app.routes.length > STORE_ROUTES.length;
 
+/** Whether one of those handlers may guard the store: it was added for all methods, as by `use`, or takes `next`. */
+export function hasMiddleware({ routes }: Pick<Hono, "routes">): boolean {
+  // The first handler is the app's own, and those of the store are last.
+  return routes.slice(1, -STORE_ROUTES.length).some(({ method, handler }) => method === "ALL" || handler.length > 1);
+}
+
 /**
  * Creates the app. It serves requests by itself, or as part of another app: `outer.route("/store", mountable(handle))`.
  * @param onError logs an error that middleware threw. Default: Hono prints it
