@@ -7,6 +7,8 @@ import { isKeyUrl } from "./key-url.ts";
 const TIMEOUT_MS = 5_000;
 /** Issuers publish a few keys of about 500 bytes. */
 const BYTES_MAX = 256 * 1024;
+/** Keys have a type of their own (RFC 7517, section 8.5). The API server of Kubernetes serves them in no other. */
+const ACCEPT = "application/json, application/jwk-set+json";
 
 /** Reads the text of a file. Rejects with an error that names it. */
 export type ReadText = (path: string) => Promise<string>;
@@ -37,7 +39,7 @@ async function getJson(url: string): Promise<unknown> {
   const reply = await fetch(url, {
     redirect: "manual", // Workers do not support "error"
     signal: AbortSignal.timeout(TIMEOUT_MS),
-    headers: { accept: "application/json", "user-agent": "quorate" },
+    headers: { accept: ACCEPT, "user-agent": "quorate" },
   });
   const chunks: Uint8Array[] = [];
   let bytes = 0;

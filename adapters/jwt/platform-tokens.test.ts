@@ -1,8 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { decodeProtectedHeader, generateKeyPair } from "jose";
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { type JSONWebKeySet, type JWK, decodeProtectedHeader, generateKeyPair } from "jose";
+import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { SignedTokenReader } from "../../core/api/auth/signed-tokens.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { TokenIssuer } from "../../test/helpers/token-issuer.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
@@ -41,8 +42,23 @@ function open(more: Partial<TrustedIssuer> = {}): PlatformTokens {
 }
 
 const SHOP = { sub: "repo:acme/shop:ref:refs/heads/main", repository: "acme/shop", ref: "refs/heads/main" };
+const inAWeek = (): number => Math.floor(Date.now() / 1000) + 7 * 86_400;
+
+const currentKey = (): JWK => (JSON.parse(issuer.keys) as JSONWebKeySet).keys[0]!;
+const publish = (...keys: JWK[]): void => void (issuer.answer = { status: 200, body: JSON.stringify({ keys }) });
 
 describe("the identity of a token", () => {
+  test("is found among the 200 groups that Microsoft Entra ID can list", async () => {
+    const token = await issuer.token({ ...SHOP, groups: Array.from({ length: 200 }, () => crypto.randomUUID()) });
+    expect(await open().verify(token)).toMatchObject({ user: "deploy" });
+  });
+
+  test.each(["RS256", "PS256", "EdDSA", "Ed25519"])("is found if it is signed with %s", async (algorithm) => {
+    onTestFinished(() => issuer.rotate());
+    await issuer.rotate({ algorithm });
+    expect(await open().verify(await issuer.token(SHOP, { algorithm }))).toMatchObject({ user: "deploy" });
+  });
+
   test("comes from the first rule whose claims match", async () => {
     const tokens = open();
     expect(await tokens.verify(await issuer.token(SHOP))).toMatchObject({ user: "deploy", subject: SHOP.sub });
@@ -120,7 +136,7 @@ describe("a token is refused", () => {
   test("without loading keys if it names another issuer", async () => {
     const tokens = open();
     const foreign = await issuer.token({ ...SHOP, iss: "https://example.com" });
-    for (const text of [foreign, "", "ey", "ey.ey.ey", "q1.a.b", `${await issuer.token(SHOP)}${"x".repeat(8_192)}`]) {
+    for (const text of [foreign, "", "ey", "ey.ey.ey", "q1.a.b"]) {
       expect(tokens.isFromPlatform(text)).toBe(false);
       expect(await tokens.verify(text)).toBeNull();
     }
@@ -146,9 +162,66 @@ describe("the keys of an issuer", () => {
     expect(await tokens.verify(old)).toBeNull();
   });
 
+  test("are all tried if several have the same ID", async () => {
+    const [other, token] = [currentKey(), await issuer.token(SHOP)];
+    await issuer.rotate({ kid: other.kid! });
+    publish({ ...other, x: "damaged" }, other, currentKey(), currentKey());
+    const tokens = open();
+    expect(await tokens.verify(token)).not.toBeNull();
+    expect(await tokens.verify(await issuer.token(SHOP))).not.toBeNull();
+    expect(await tokens.verify(await issuer.token({ ...SHOP, aud: "other" }))).toBeNull();
+    expect(await tokens.verify(await issuer.token(SHOP, { key: (await generateKeyPair("ES256")).privateKey }))).toBeNull();
+    expect(refused).toEqual([expect.stringContaining('"aud"'), "signature verification failed"]);
+  });
+
+  test("are reloaded if one was replaced under the same ID", async () => {
+    const tokens = open();
+    expect(await tokens.verify(await issuer.token(SHOP))).not.toBeNull();
+    await issuer.rotate({ kid: currentKey().kid! });
+    passedMs = 10_000;
+    expect(await tokens.verify(await issuer.token(SHOP))).not.toBeNull();
+  });
+
+  test("refuse a token with a reason if its key is unusable", async () => {
+    publish({ ...currentKey(), x: "damaged" });
+    expect(await open().verify(await issuer.token(SHOP))).toBeNull();
+    expect(refused).toEqual([expect.stringContaining("cannot be used")]);
+  });
+
+  test("end within ten minutes of their withdrawal, also for tokens that were accepted before", async () => {
+    const reader = new SignedTokenReader(open());
+    const isAccepted = async (token: string): Promise<boolean> => {
+      const request = { header: () => token };
+      await reader.prepare(request, token);
+      return reader.of(request) !== null;
+    };
+    const token = await issuer.token({ ...SHOP, exp: inAWeek() });
+    expect(await isAccepted(token)).toBe(true);
+    await issuer.rotate();
+    passedMs = 10 * MINUTE_MS;
+    expect(await isAccepted(token)).toBe(false);
+  });
+
+  test.each([
+    ["are not awaited right after a failed attempt", 10_000, true],
+    ["are awaited again after a pause", 30 * MINUTE_MS, false],
+  ])("%s", async (_, pauseMs, isOldKeyUsed) => {
+    const tokens = open();
+    const token = await issuer.token({ ...SHOP, exp: inAWeek() });
+    await tokens.verify(token);
+    issuer.answer = { status: 503, body: "later" };
+    passedMs = 30 * MINUTE_MS;
+    expect(await tokens.verify(token)).not.toBeNull();
+    issuer.answer = null;
+    await issuer.rotate();
+    passedMs += pauseMs;
+    expect((await tokens.verify(token)) !== null).toBe(isOldKeyUsed);
+    expect(await tokens.verify(await issuer.token({ ...SHOP, exp: inAWeek() }))).not.toBeNull();
+  });
+
   test("stay in use for a day while the issuer is unavailable", async () => {
     const tokens = open();
-    const claims = { ...SHOP, exp: Math.floor(Date.now() / 1000) + 7 * 86_400 };
+    const claims = { ...SHOP, exp: inAWeek() };
     const token = await issuer.token(claims);
     expect(await tokens.verify(token)).not.toBeNull();
     issuer.answer = { status: 503, body: "later" };

@@ -2,11 +2,13 @@
  * Verifies the tokens that platforms issue to jobs and functions (OpenID Connect JWTs), and finds the rule that maps their identity to
  * permissions.
  */
-import { decodeJwt, decodeProtectedHeader, errors, jwtVerify } from "jose";
+import { decodeJwt, decodeProtectedHeader, errors } from "jose";
 import type { PlatformIdentities, PlatformIdentity } from "../../core/api/auth/platform-identities.ts";
+import { isQuorateError } from "../../core/errors.ts";
 import { Scope } from "../../core/tokens/scope.ts";
 import { type ReadText, keySource } from "./key-source.ts";
 import { PublishedKeys } from "./published-keys.ts";
+import { verifyWithPublished } from "./verify-with-published.ts";
 import { type WantedClaims, matches } from "./wanted-claims.ts";
 
 /** A platform whose tokens are accepted. */
@@ -43,11 +45,11 @@ export interface PlatformTokensOptions {
 }
 
 /** Only asymmetric algorithms: with a shared secret, any verifier could also issue tokens. */
-const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA"];
+const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "ES512", "EdDSA", "Ed25519"];
 /** Tolerated clock skew between an issuer and this machine. */
 const CLOCK_SKEW_SECONDS = 30;
-/** Tokens of platforms have up to 2,000 characters. */
-const CHARS_MAX = 8_192;
+/** How long a verification is remembered. The issuer may withdraw a key before its tokens expire. */
+const REMEMBERED_MS = 10_000;
 /** Anybody can choose the key ID that is logged. */
 const KEY_ID_CHARS_MAX = 100;
 
@@ -85,7 +87,7 @@ export class PlatformTokens implements PlatformIdentities {
   }
 
   #issuerOf(token: string): Known | undefined {
-    if (!token.startsWith("ey") || token.length > CHARS_MAX) return undefined; // {" in base64
+    if (!/^e[wy]/.test(token)) return undefined; // { in base64, followed by a quote or whitespace
     try {
       return this.#issuers.get(decodeJwt(token).iss ?? "");
     } catch {
@@ -103,7 +105,7 @@ export class PlatformTokens implements PlatformIdentities {
       return null;
     };
     try {
-      const { payload } = await jwtVerify(token, published.keyFor, {
+      const payload = await verifyWithPublished(token, published, {
         issuer,
         audience,
         algorithms: ALGORITHMS,
@@ -115,11 +117,14 @@ export class PlatformTokens implements PlatformIdentities {
       const rule = rules.find(({ claims }) => matches(payload, claims));
       if (rule === undefined) return refuse(`no rule applies to ${JSON.stringify(subject)}`);
       const { user, allow } = rule;
-      return { user, allow, scope: scopes.get(rule), subject, expiresAtMs: (payload.exp! + CLOCK_SKEW_SECONDS) * 1000 };
+      const expiresAtMs = (payload.exp! + CLOCK_SKEW_SECONDS) * 1000;
+      return { user, allow, scope: scopes.get(rule), subject, expiresAtMs, verifyAgainAtMs: this.wallMs() + REMEMBERED_MS };
     } catch (error) {
       if (error instanceof errors.JWKSNoMatchingKey) return refuse(unknownKey(token, known));
       if (error instanceof errors.JOSEError) return refuse(error.message);
-      throw error;
+      if (isQuorateError(error)) throw error;
+      // jose and Web Crypto throw plain errors for a key that is malformed or too short.
+      return refuse(`the issuer's key cannot be used: ${(error as Error).message}`);
     }
   }
 }

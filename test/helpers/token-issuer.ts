@@ -37,7 +37,9 @@ export class TokenIssuer {
         return void response.end(JSON.stringify({ issuer: this.url, jwks_uri: `${this.url}/keys` }));
       }
       this.asked++;
-      response.statusCode = this.answer?.status ?? 200;
+      // The API server of Kubernetes has its keys only in this type.
+      const isAcceptable = request.headers.accept?.includes("application/jwk-set+json") === true;
+      response.statusCode = this.answer?.status ?? (isAcceptable ? 200 : 406);
       response.end(this.answer?.body ?? this.keys);
     });
   }
@@ -52,10 +54,9 @@ export class TokenIssuer {
   }
 
   /** Replaces the key. */
-  async rotate(): Promise<void> {
-    const kid = `key-${Math.random()}`;
-    const { publicKey, privateKey } = await generateKeyPair("ES256", { extractable: true });
-    this.#pairs = [{ kid, privateKey, published: { ...(await exportJWK(publicKey)), kid, alg: "ES256", use: "sig" } }];
+  async rotate({ kid = `key-${Math.random()}`, algorithm = "ES256" }: Omit<Signing, "key"> = {}): Promise<void> {
+    const { publicKey, privateKey } = await generateKeyPair(algorithm, { extractable: true });
+    this.#pairs = [{ kid, privateKey, published: { ...(await exportJWK(publicKey)), kid, alg: algorithm, use: "sig" } }];
   }
 
   /** Signs a token that is valid for five minutes. @param claims added to those that every token has */

@@ -9,6 +9,8 @@ import { CacheBudget, TextCache } from "../../flow/text-cache.ts";
 export interface SelfContained {
   /** By the wall clock; Infinity if it never expires. */
   readonly expiresAtMs: number;
+  /** From this time, a new request with the token is verified again. Default: never. */
+  readonly verifyAgainAtMs?: number;
 }
 
 export interface TokenVerifier<T extends SelfContained> {
@@ -45,7 +47,7 @@ export class SignedTokenReader<T extends SelfContained> {
   /** Verifies the token of a request. @returns undefined if it was cached */
   prepare(request: Credentials, token: string): Promise<void> | undefined {
     const known = this.#cache.get(token);
-    if (known === undefined) return this.#verify(request, token);
+    if (known === undefined || this.#tokens.wallMs() >= (known.verifyAgainAtMs ?? Infinity)) return this.#verify(request, token);
     this.#byRequest.set(request, known);
     return undefined;
   }
