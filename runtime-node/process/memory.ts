@@ -7,6 +7,7 @@ import { getHeapStatistics } from "node:v8";
 import { REPLY_MEMORY_BYTES } from "../../core/api/memory-limits.ts";
 import { AUTH_BYTES_MAX, SNAPSHOT_LOG_BYTES } from "../../core/replica/limits.ts";
 import { hostOf } from "../host.ts";
+import { groupMemoryLimit } from "./control-group.ts";
 
 const MIB = 2 ** 20;
 /** The default quota of etcd, which a member has too if there is enough memory. */
@@ -95,7 +96,7 @@ export interface MemoryShares {
 /** The limits of this process, set by its control group, by the machine, and by `--max-old-space-size`. */
 export function memoryOfProcess(): Memory {
   const machine = totalmem();
-  const group = process.constrainedMemory(); // 0 or a huge number if there is no limit
+  const group = groupMemoryLimit() ?? process.constrainedMemory(); // 0 or a huge number if there is no limit
   const totalBytes = group > 0 ? Math.min(group, machine) : machine;
   // Bun's heap has no limit of its own, and what it reports as one is less than it uses.
   if (hostOf(process.versions).name === "Bun") return { totalBytes, heapBytes: totalBytes };
