@@ -40,6 +40,7 @@ const TAIL = `## Exit codes
 
 Commands that also exist in \`etcdctl\` 3.4 have the same flags, output and exit codes, with these exceptions:
 
+- \`del KEY END\` needs \`--range\`, so that an unquoted space deletes nothing.
 - \`endpoint health\` writes to standard output.
 - \`lock\` and \`elect\` have the exit codes above. They use the locks and elections of the v1 API, unless you pass \`--etcd\`.
 - There is no output format \`protobuf\`, and \`ETCDCTL_*\` variables are not read.

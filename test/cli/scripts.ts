@@ -63,7 +63,7 @@ export const SCRIPTS: readonly Script[] = [
   ),
   script(
     "del of ranges",
-    "$CTL put x1 1; $CTL put x2 2; $CTL put x3 3; $CTL del x1 x2 --prev-kv; $CTL del --prefix x -w json; $CTL del zzz --from-key",
+    "$CTL put x1 1; $CTL put x2 2; $CTL put x3 3; $CTL del --prefix x1 --prev-kv; $CTL del --prefix x -w json; $CTL del zzz --from-key",
   ),
   script("txn that holds", `printf 'value("a") = "9"\\nmod("a") > "0"\\n\\nput a 10\\nget a\\ndel nothing\\n\\nget a\\n\\n' | $CTL txn`),
   script(

@@ -170,6 +170,15 @@ test("service: an instance is listed for as long as its process runs", async () 
   }
 });
 
+test("del deletes a range only with --range, also in a transaction", async () => {
+  for (const key of ["x1", "x2", "x3"]) await quorate(["put", key, "1"]);
+  const refused = { code: 128, stdout: "", stderr: expect.stringContaining("--range") };
+  expect(await quorate(["del", "x1", "x3"])).toMatchObject(refused);
+  expect(await quorate(["txn"], "\ndel x1 x3\n\n\n")).toMatchObject(refused);
+  expect((await quorate(["del", "x1", "x3", "--range"])).stdout).toBe("2\n");
+  expect((await quorate(["txn"], "\ndel --range x1 x4\n\n\n")).stdout).toBe("SUCCESS\n\n1\n");
+});
+
 test("config: values are published atomically, read at past revisions, and rolled back", async () => {
   const first = await quorate(["config", "publish", "shop", "color=blue", "limit=10"]);
   const revision = /revision (\d+)/.exec(first.stdout)![1]!;
@@ -186,7 +195,7 @@ test("config publishes a number as a string if parsing would alter it", async ()
   expect((await quorate(["config", "get", "inside"])).stdout).toBe('all={"id":12345678901234567890,"node":1.10}\n');
   expect(await quorate(["config", "publish", "inside", "a=1", "a=2"])).toMatchObject({
     code: 128,
-    stderr: expect.stringContaining("a is given twice"),
+    stderr: expect.stringContaining("argument 2 after the namespace repeats a key"),
   });
   expect((await quorate(["config", "get", "versions"])).stdout).toBe('id="12345678901234567890"\nlimit=10\nnode="1.10"\n');
 });
