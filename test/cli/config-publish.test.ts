@@ -64,10 +64,9 @@ test.each([
   await expect(read(name, text)).rejects.toThrow("unsupported format (TOML");
 });
 
-test("--keys-only prints no values", async () => {
+test("output that is not a terminal has no values", async () => {
   await q.config("secret").transact((changes) => ["password", "old"].forEach((key) => changes.set(key, "before")));
-  const run = (...more: string[]): ReturnType<typeof publish> =>
-    publish("secret", "password: after\ntoken: after", "old=", "--keys-only", ...more);
+  const run = (...more: string[]): ReturnType<typeof publish> => publish("secret", "password: after\ntoken: after", "old=", ...more);
   expect((await run("--dry-run")).stdout).toBe("changed password\nadded token\ndeleted old\ndry run: nothing was published\n");
   const { stdout } = await run("-w", "json");
   expect(stdout).toContain('{"key":"password","change":"changed"}');
@@ -81,12 +80,12 @@ test.for<[string, string[], string]>([
   ["a: 1", ["pw=", "--SECRET"], "command line"],
   ["pin: 987654", [], "pin does not match"],
   ["pin: 987654", ["--dry-run"], "pin does not match"],
-])("--keys-only quotes no value in the error for %j %j", async ([yaml, more, place]) => {
+])("outside a terminal, the error for %j %j quotes no value", async ([yaml, more, place]) => {
   await q.config("hidden").setSchema({ properties: { pin: { maximum: 9 } } });
-  const { stdout, stderr } = await publish("hidden", yaml, ...more, "--keys-only");
+  const { stdout, stderr } = await publish("hidden", yaml, ...more);
   expect(stdout + stderr).not.toMatch(/SECRET|987654/);
   expect(stderr).toContain(place);
-  expect(stderr).toContain("without --keys-only");
+  expect(stderr).toContain("--show-values");
 });
 
 test("a line of a PEM value without quotes does not become a key", async () => {
@@ -104,8 +103,8 @@ test("only the difference is published, at one revision, and not in a dry run", 
   const yaml = "same: 1\nlimit: 2\ncolor: grün";
   const difference =
     '- limit=1\n+ limit=2\n+ color="grün"\n- old=1\nkept, although not in the file: other (the argument KEY= deletes a key)\n';
-  expect((await publish("shop", yaml, "old=", "--dry-run")).stdout).toBe(`${difference}dry run: nothing was published\n`);
-  const { stdout } = await publish("shop", yaml, "old=");
+  expect((await publish("shop", yaml, "old=", "--dry-run", "--show-values")).stdout).toBe(`${difference}dry run: nothing was published\n`);
+  const { stdout } = await publish("shop", yaml, "old=", "--show-values");
   const { entries } = await q.config("shop").read();
   const { revision } = entries.get("limit")!;
   expect(stdout).toBe(`${difference}published at revision ${revision}\n`);
@@ -121,7 +120,10 @@ test("only the difference is published, at one revision, and not in a dry run", 
 
 test("a dry run fails for a value that the store would refuse", async () => {
   await q.config("checked").setSchema({ properties: { limit: { type: "integer" } } });
-  expect(await publish("checked", "limit: many", "--dry-run")).toMatchObject({ code: 1, stderr: expect.stringContaining("limit: ") });
+  expect(await publish("checked", "limit: many", "--dry-run", "--show-values")).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("limit: "),
+  });
 });
 
 test("a difference does not overwrite a key that was added or changed since", async () => {

@@ -24,6 +24,7 @@ import { printError } from "../../../visible-text.ts";
 interface PublishFlags {
   readonly dryRun?: boolean;
   readonly keysOnly?: boolean;
+  readonly showValues?: boolean;
   readonly format?: Format;
 }
 
@@ -41,7 +42,8 @@ export function publishCommand(): Command {
     "a YAML, JSON or .env file (- is standard input), and values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key",
   );
   command.option("--dry-run", "print the difference, and publish nothing");
-  command.option("--keys-only", "print the difference without values, to keep secrets out of logs");
+  command.option("--show-values", "print values in the difference and in errors (default: only on a terminal)");
+  command.addOption(new Option("--keys-only", "print no values, even on a terminal").conflicts("showValues"));
   command.addOption(
     new Option("--format <NAME>", `${FORMAT_NAMES.join(", ")} (default: detected; yaml is also for plain JSON)`).choices(FORMAT_NAMES),
   );
@@ -49,13 +51,22 @@ export function publishCommand(): Command {
   // A value that begins with a dash would be quoted as an unknown option.
   command.configureOutput({
     outputError: (text, write) =>
-      write(command.getOptionValue("keysOnly") === true ? `error: ${redacted("the command line is not valid")}\n` : text),
+      write(
+        hidesValues(command.opts()) && text.includes("unknown option")
+          ? `error: ${redacted("the command line has an unknown option")}\n`
+          : text,
+      ),
   });
   return onCluster<PublishFlags>(command, (run, [namespace, ...given], flags) =>
-    publish(run, namespace!, given, flags).catch((error: unknown) => {
-      throw flags.keysOnly ? redactRefusal(error) : error;
+    publish(run, namespace!, given, { ...flags, keysOnly: hidesValues(flags) }).catch((error: unknown) => {
+      throw hidesValues(flags) ? redactRefusal(error) : error;
     }),
   );
+}
+
+/** Values may be secrets, and output that goes anywhere but to a terminal usually ends up in a log. */
+function hidesValues({ keysOnly = false, showValues = false }: PublishFlags): boolean {
+  return keysOnly || !(showValues || (process.stdout.isTTY && process.stderr.isTTY));
 }
 
 async function publish(

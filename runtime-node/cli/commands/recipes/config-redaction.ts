@@ -1,4 +1,4 @@
-/** The errors of `config publish --keys-only`. Parsers and validators quote their input, so only the place of a problem is kept. */
+/** The errors of `config publish` while it hides values. Parsers and validators quote their input, so only the place of a problem is kept. */
 import { isQuorateError } from "../../../../core/errors.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
@@ -7,7 +7,7 @@ const WITHOUT_CONTENTS = /^ (has an unsupported format|has no values for|has sev
 
 /** Adds the advice on how to see what was left out. */
 export function redacted(problem: string): string {
-  return `${problem}. For details, which may contain values, run the command without --keys-only`;
+  return `${problem}. For details, which may contain values, run the command with --show-values`;
 }
 
 /** Keeps the name and the line of a file that cannot be read. */
