@@ -133,7 +133,7 @@ const SETTINGS = {
     "service-check-hosts": names(isHostPattern, "HOSTS", `${HOST_PATTERNS}, or *`)
       .optional()
       .describe(
-        "Addresses that the leader may contact for health checks of services. Clients choose among them, so list only hosts that they may use. Use the same value on each member.",
+        "Addresses that the leader may contact for health checks of services. Clients choose among them, so list only hosts that they may use. Loopback and link-local addresses must be listed themselves. Use the same value on each member.",
       ),
     "push-hosts": names(isHostPattern, "HOSTS", `${HOST_PATTERNS}, or *`)
       .optional()
