@@ -173,6 +173,11 @@ export class Authenticator {
     this.#byPassword.set(request, caller);
   }
 
+  /** Whether authentication is on. */
+  get isEnabled(): boolean {
+    return this.#options.member.store.auth.enabled;
+  }
+
   /**
    * Returns the member restricted to the client's permissions, or the member itself while authentication is off. An unknown token is
    * refused even then, as in etcd 3.4, because the client expects to act as a specific user.
