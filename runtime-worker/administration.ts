@@ -6,13 +6,12 @@ import { describeJobs } from "../core/api/v1/jobs/restored-jobs.ts";
 import type { NamespaceChange } from "../core/store/namespace-change.ts";
 import { checkChange } from "../core/store/namespace-registry.ts";
 import { errUnsupported, isQuorateError } from "../core/errors.ts";
+import { raiseByClock } from "../core/store/snapshot/restored-revision.ts";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
+import { clock } from "./host.ts";
 import { isBeingReplaced, replaceState } from "./replace-state.ts";
 import { refusal } from "./refusal.ts";
 import type { Administered } from "./administered.ts";
-
-/** The same as for `quorate snapshot restore`: probably more than the number of writes since the backup. */
-const BUMP_DEFAULT = 1_000_000;
 
 const NO_BACKUPS = "there are no backups, because no bucket is bound to this Worker as BACKUPS";
 
@@ -51,22 +50,22 @@ export async function administerSnapshot(
   }
   if (request.method !== "PUT") return refusal(405, "method_not_allowed", "use GET or PUT for a snapshot");
   const { searchParams } = new URL(request.url);
-  const bump = searchParams.get("bump") ?? String(BUMP_DEFAULT);
-  if (!/^\d{1,15}$/.test(bump)) return refusal(400, "bad_field", "bump: must be a whole number to add to the revision");
+  const bump = searchParams.get("bump");
+  if (bump !== null && !/^\d{1,15}$/.test(bump)) return refusal(400, "bad_field", "bump: must be a whole number to add to the revision");
+  const raise = bump === null ? raiseByClock(clock.wallMs()) : { bump: Number(bump) };
   const drill = searchParams.get("drill");
   if (drill !== null && drill !== "true" && drill !== "false") return refusal(400, "bad_field", "drill: must be true or false");
   const backup = searchParams.get("backup");
   const isCopy = async (clusterId: string): Promise<boolean> => {
     if (drill !== null) return drill === "true";
-    const original = backup === null ? await findNamespace(clusterId) : backup.split("/")[0];
-    // A file from elsewhere is a migration or the recovery of a lost deployment, so its jobs must run.
-    return original !== undefined && original !== name;
+    // Only a file of this very namespace replaces its original. Any other may still run its jobs.
+    return clusterId !== member.replica.clusterId && (await findNamespace(clusterId)) !== name;
   };
   if (backup !== null && member.backups === undefined) return refusal(404, "nothing_there", NO_BACKUPS);
   const source = backup === null ? request : await member.backups!.read(backup);
   if (source === undefined) return refusal(404, "nothing_there", `there is no backup ${JSON.stringify(backup)}`);
   try {
-    const { jobs, ...replaced } = await replaceState(chunksOf(source), Number(bump), administered, isCopy);
+    const { jobs, ...replaced } = await replaceState(chunksOf(source), raise, administered, isCopy);
     audit({ operation: "restore", revision: replaced.revision });
     return Response.json({ ...replaced, paused: jobs.isPaused, destinations: jobs.destinations, notice: describeJobs(name, jobs) });
   } catch (error) {

@@ -6,6 +6,7 @@ import { type BackupsOptions, Backups } from "./backups.ts";
 import type { Bucket } from "./bucket.ts";
 
 const HOUR = 3_600_000;
+const OWNER = "0123456789abcdef";
 const MIB = 2 ** 20;
 
 /** A bucket in memory, with two files a page. */
@@ -48,7 +49,8 @@ function setUp(options: Partial<BackupsOptions> = {}) {
     },
   } as unknown as Replica;
   const { files, bucket } = memoryBucket();
-  const nameless = () => new Backups({ bucket, sql, replica, everyMs: HOUR, kept: 2, wallMs: () => now.ms, ...options });
+  const nameless = () =>
+    new Backups({ bucket, objectId: OWNER.repeat(4), sql, replica, everyMs: HOUR, kept: 2, wallMs: () => now.ms, ...options });
   const open = () => {
     const backups = nameless();
     backups.setName("a");
@@ -69,7 +71,7 @@ test("a backup is due some time after the first change, and then only after furt
   expect(files.size).toBe(0);
   now.ms += 1;
   await backups.tick();
-  expect([...files.keys()]).toEqual(["a/20261224T190000Z.snap"]);
+  expect([...files.keys()]).toEqual([`a/20261224T190000Z-${OWNER}.snap`]);
   expect([backups.dueMs, open().dueMs]).toEqual([null, null]);
   now.appliedIndex = 2;
   expect(backups.dueMs).toBe(now.ms + HOUR);
@@ -104,13 +106,13 @@ test("a small backup takes little memory, since many objects can share it", asyn
 test("old backups are removed, and nothing else is", async () => {
   const { now, files, open } = setUp();
   const backups = open();
-  for (let old = 0; old < 1_100; old++) files.set(`a/20190101T${String(old).padStart(6, "0")}Z.snap`, []);
+  for (let old = 0; old < 1_100; old++) files.set(`a/20190101T${String(old).padStart(6, "0")}Z-${OWNER}.snap`, []);
   for (const other of ["a/notes.txt", "a/20200101T000000Z.snap.old", "ab/20200101T000000Z.snap"]) files.set(other, []);
   for (let hour = 0; hour < 4; hour++) {
     now.ms += HOUR;
     await backups.create();
   }
-  expect((await backups.list()).map(({ name }) => name)).toEqual(["a/20261224T210000Z.snap", "a/20261224T220000Z.snap"]);
+  expect((await backups.list()).map(({ name }) => name)).toEqual([`a/20261224T210000Z-${OWNER}.snap`, `a/20261224T220000Z-${OWNER}.snap`]);
   expect(files.size).toBe(5);
   expect(await backups.read("a")).toBeDefined();
   expect([await backups.read("b"), await backups.read("a/notes.txt"), await backups.read("a/20200101T000000Z.snap")]).toEqual([
@@ -118,6 +120,25 @@ test("old backups are removed, and nothing else is", async () => {
     undefined,
     undefined,
   ]);
+});
+
+test("deployments that share a bucket delete only their own backups, and do not restore another's by accident", async () => {
+  const live = setUp();
+  const [staging, fresh] = ["b", "c"].map((digit) => setUp({ bucket: live.bucket, objectId: digit.repeat(64) }));
+  const ownerless = "a/20200101T000000Z.snap";
+  live.files.set(ownerless, []);
+  const { name, bytes } = await live.open().create();
+  staging!.now.chunks = 10;
+  for (let hour = 0; hour < 4; hour++) {
+    await staging!.open().create();
+    staging!.now.ms += HOUR;
+  }
+  expect([...live.files.keys()]).toEqual([ownerless, name, expect.stringContaining("-bbbb"), expect.stringContaining("-bbbb")]);
+  expect((await new Response((await live.open().read("a"))!.body).arrayBuffer()).byteLength).toBe(bytes);
+  await expect(fresh!.open().read("a")).rejects.toMatchObject({ reason: "conflict", message: expect.stringContaining(name) });
+  await staging!.open().removeAll();
+  expect([...live.files.keys()]).toEqual([name]);
+  expect(await fresh!.open().read("a")).toBeDefined();
 });
 
 test("a large backup is sent in parts of one size", async () => {

@@ -1,11 +1,14 @@
 /**
- * Scheduled online backups of a namespace to a bucket, in the format of `quorate snapshot save` and named by time, such as
- * `orders/20261224T180000Z.snap`. An unchanged namespace is neither backed up nor woken.
+ * Scheduled online backups of a namespace to a bucket, in the format of `quorate snapshot save` and named by time and owner, such as
+ * `orders/20261224T180000Z-5f0c9a7e31d2b648.snap`. An unchanged namespace is neither backed up nor woken.
+ *
+ * Several deployments may share a bucket, as the environments of one Worker often do. Each can read the files of the others, but deletes none.
  */
 import { createHash } from "node:crypto";
 import { readMetadata, removeMetadata, writeMetadata } from "../adapters/durable-object-storage/metadata.ts";
 import type { SqlDatabase } from "../adapters/durable-object-storage/sql-database.ts";
 import type { Replica } from "../core/replica/replica.ts";
+import { QuorateError } from "../core/errors.ts";
 import { must } from "../core/invariant.ts";
 import { sealed } from "../core/store/snapshot/snapshot-seal.ts";
 import { type Bucket, filesIn, remove, upload } from "./bucket.ts";
@@ -14,10 +17,19 @@ import { type Bucket, filesIn, remove, upload } from "./bucket.ts";
 const RETRY_MS = 10 * 60_000;
 /** Name of the stored `Last`. */
 const LAST = "backup";
-const NAME = /^[^/]+\/\d{8}T\d{6}Z\.snap$/;
+/** Captures the owner, which the files of releases before 0.11 lack. */
+const NAME = /^[^/]+\/\d{8}T\d{6}Z(?:-([0-9a-f]{16}))?\.snap$/;
 
-export interface BackupsOptions {
+const ownerOf = ({ name }: Backup): string | undefined => NAME.exec(name)![1];
+
+/** Where an object stores its backups. */
+export interface BackupPlace {
   readonly bucket: Bucket;
+  /** The ID of the object, in hexadecimal digits. It differs between deployments, and outlasts the deletion of the namespace. */
+  readonly objectId: string;
+}
+
+export interface BackupsOptions extends BackupPlace {
   readonly sql: SqlDatabase;
   readonly replica: Pick<Replica, "snapshot" | "status">;
   /** 0: only on request. */
@@ -81,6 +93,10 @@ export class Backups {
     return `${must(this.#namespace, () => "a namespace without a name has no backups")}/`;
   }
 
+  get #owner(): string {
+    return this.#options.objectId.slice(0, 16);
+  }
+
   #remember(last: Last): void {
     this.#last = last;
     writeMetadata(this.#options.sql, LAST, JSON.stringify(last));
@@ -106,16 +122,16 @@ export class Backups {
     const { bucket, replica, wallMs } = this.#options;
     const atMs = wallMs();
     const { appliedIndex } = replica.status();
-    const name = `${this.#folder}${new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}.snap`;
+    const name = `${this.#folder}${new Date(atMs).toISOString().replaceAll(/[-:]|\.\d+/g, "")}-${this.#owner}.snap`;
     const bytes = await upload(bucket, name, sealed(replica.snapshot(), createHash("sha256")));
     this.#remember({ atMs, appliedIndex });
     await this.#removeOld();
     return { name, bytes };
   }
 
-  /** Deletes all backups of this name. @returns them */
+  /** Deletes all backups of this name, except those of other deployments. @returns them */
   async removeAll(): Promise<readonly Backup[]> {
-    const all = await this.list();
+    const all = (await this.list()).filter((one) => (ownerOf(one) ?? this.#owner) === this.#owner);
     await remove(
       this.#options.bucket,
       all.map(({ name }) => name),
@@ -125,7 +141,7 @@ export class Backups {
 
   async #removeOld(): Promise<void> {
     const { bucket, kept } = this.#options;
-    const old = kept === 0 ? [] : (await this.list()).slice(0, -kept);
+    const old = kept === 0 ? [] : (await this.list()).filter((one) => ownerOf(one) === this.#owner).slice(0, -kept);
     await remove(
       bucket,
       old.map(({ name }) => name),
@@ -135,13 +151,24 @@ export class Backups {
   /**
    * @param name from the `list` of any namespace, or a namespace name for its newest backup
    * @returns undefined if there is no such backup
+   * @throws QuorateError `conflict` if the newest may be that of the wrong deployment
    */
   async read(name: string): Promise<{ readonly body: ReadableStream<Uint8Array> } | undefined> {
-    const found = NAME.test(name) ? name : (await this.#listIn(`${name}/`)).at(-1)?.name;
+    const found = NAME.test(name) ? name : (await this.#newestIn(`${name}/`))?.name;
     return found === undefined ? undefined : ((await this.#options.bucket.get(found)) ?? undefined);
   }
 
-  /** The backups of a namespace, oldest first. Ignores other files in its folder. */
+  async #newestIn(folder: string): Promise<Backup | undefined> {
+    const all = await this.#listIn(folder);
+    const newest = new Map(all.map((one) => [ownerOf(one), one]));
+    newest.delete(undefined);
+    if (newest.has(this.#owner) || newest.size <= 1) return newest.get(this.#owner) ?? all.at(-1);
+    const choices = [...newest.values()].map(({ name }) => name).join(", ");
+    const message = `several deployments have backups in ${folder}: name one in ?backup=. The newest of each are ${choices}`;
+    throw new QuorateError("failedPrecondition", "conflict", message);
+  }
+
+  /** The backups of a namespace in all deployments, oldest first. Ignores other files in its folder. */
   list(): Promise<readonly Backup[]> {
     return this.#listIn(this.#folder);
   }

@@ -29,7 +29,6 @@ function objectOf(db = sqliteStorage(), vars: Partial<Env> = {}, onFailed: (erro
       storage: storage as never,
       settings: settingsOf(vars as Env),
       version: "1",
-      bucket: undefined,
       clientUrl: () => null,
       onError: raise,
       onNotice: () => {},

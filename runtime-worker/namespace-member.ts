@@ -42,8 +42,7 @@ import { workerOutbound, workerProber } from "./outbound.ts";
 import { NEARLY_FULL, explainLimit, isNearlyFull } from "./platform-limits.ts";
 import { QuietLeases } from "./quiet-leases.ts";
 import { Subrequests } from "./subrequests.ts";
-import { Backups } from "./backups.ts";
-import type { Bucket } from "./bucket.ts";
+import { type BackupPlace, Backups } from "./backups.ts";
 import { after, clock, every, randomBytes, randomId } from "./host.ts";
 import type { Settings } from "./settings.ts";
 import { Scheduler } from "../core/flow/scheduler.ts";
@@ -80,8 +79,8 @@ export interface MemberOptions {
   readonly version: string;
   /** Used if the storage is empty. Default: the name is new, and only the owner has access. */
   readonly history?: NameHistory | undefined;
-  /** For backups. undefined: there are none. */
-  readonly bucket: Bucket | undefined;
+  /** Default: there are no backups. */
+  readonly backupPlace?: BackupPlace | undefined;
   /** URL at which clients reach this namespace. null: not known yet. */
   readonly clientUrl: () => string | null;
   readonly onError: (error: unknown, where: Readonly<Record<string, unknown>>) => void;
@@ -205,7 +204,7 @@ export class NamespaceMember {
     this.replica.defaultKeyspace.store.state.setLimits(storedLimits(storage.sql));
     const { backupEveryMs: everyMs, backupsKept: kept } = settings;
     const backedUp = { sql: tables.sql, replica: this.replica, everyMs, kept, wallMs: () => clock.wallMs() };
-    this.backups = options.bucket && new Backups({ bucket: options.bucket, ...backedUp });
+    this.backups = options.backupPlace && new Backups({ ...options.backupPlace, ...backedUp });
     const secret = toUint8Array(decodeBase64(initial.tokenKey)!);
     const authenticator = new Authenticator({
       member: this.replica,

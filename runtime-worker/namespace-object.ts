@@ -102,7 +102,7 @@ export class QuorateNamespace {
       settings,
       version: VERSION,
       history,
-      bucket: this.#env.BACKUPS,
+      backupPlace: this.#env.BACKUPS && { bucket: this.#env.BACKUPS, objectId: this.#state.id.toString() },
       clientUrl: () => this.#clientUrl,
       onError,
       audit,

@@ -25,7 +25,7 @@ const open = (storage: ReturnType<typeof objectStorage>): Promise<NamespaceMembe
     storage: storage as never,
     settings: settingsOf({} as Env),
     version: "1",
-    bucket,
+    backupPlace: { bucket, objectId: "0".repeat(64) },
     clientUrl: () => null,
     onError: raise,
     onNotice: () => {},
@@ -44,14 +44,18 @@ async function setUp() {
     const chunks = (async function* () {
       yield* file;
     })();
-    return replaceState(chunks, 0, {
-      member,
-      storage: storage as never,
-      onReplacing: () => {},
-      onReplaced: () => {},
-      audit: () => {},
-      ...more,
-    });
+    return replaceState(
+      chunks,
+      { bump: 0 },
+      {
+        member,
+        storage: storage as never,
+        onReplacing: () => {},
+        onReplaced: () => {},
+        audit: () => {},
+        ...more,
+      },
+    );
   };
   return { storage, member, replace };
 }

@@ -3,7 +3,7 @@
  * tables while the store keeps serving. Once verified, they are swapped in with the lease deadlines in one transaction.
  *
  * The new revision exceeds all revisions of both states, so that fencing tokens are not reused. Older revisions count as compacted. The
- * namespace keeps its IDs.
+ * namespace keeps its IDs. If the snapshot is its own, it also keeps its users and revocations (kept-access.ts).
  */
 import { createHash } from "node:crypto";
 import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durable-object-storage/restored-versions.ts";
@@ -16,17 +16,18 @@ import {
   planRestoredJobs,
   restoreCommandOf,
 } from "../core/api/v1/jobs/restored-jobs.ts";
-import { successor } from "../core/bytes/bytes.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
-import { readOf } from "../core/recipes/requests.ts";
 import type { AuthState } from "../core/store/auth/auth-state.ts";
-import type { KeyValue } from "../core/store/command.ts";
+import type { Command } from "../core/store/command.ts";
+import { type RevisionRaise, raised } from "../core/store/snapshot/restored-revision.ts";
 import { type SinkFactory, readSnapshotInto } from "../core/store/snapshot/snapshot-reader.ts";
 import { unsealing } from "../core/store/snapshot/snapshot-seal.ts";
-import { StateMachine } from "../core/store/state-machine.ts";
+import type { StateMachine } from "../core/store/state-machine.ts";
 import { restoredKey } from "../core/tokens/restored-key.ts";
 import { forgetLastBackup } from "./backups.ts";
 import { clock, randomId } from "./host.ts";
+import { commandsToKeep, readAccess } from "./kept-access.ts";
+import { keysIn, openState } from "./stored-state.ts";
 import { markCreated } from "./namespace-member.ts";
 import type { Administered } from "./administered.ts";
 
@@ -39,9 +40,6 @@ export interface Replaced {
   readonly jobs: RestoredJobs;
 }
 
-/** Keys in one read. Few, because each value may have a megabyte. */
-const PAGE_KEYS = 16;
-
 /** Storages into which a snapshot is being read. */
 const busy = new WeakSet<DurableObjectStorage>();
 
@@ -49,13 +47,13 @@ const busy = new WeakSet<DurableObjectStorage>();
 export const isBeingReplaced = (storage: DurableObjectStorage): boolean => busy.has(storage);
 
 /**
- * @param bump minimum increase of the revision. 0 keeps the history, unless the namespace already has a higher revision
+ * @param raise gives the lowest new revision. A bump of 0 keeps the history, unless the namespace already has a higher revision
  * @param isCopy decides from the cluster ID in the snapshot whether to pause its jobs
  * @throws QuorateError malformed, unknownSnapshot, unsupported or tooManyRequests. Nothing has changed then
  */
 export async function replaceState(
   file: AsyncIterable<Uint8Array>,
-  bump: number,
+  raise: RevisionRaise,
   administered: Administered,
   isCopy: (clusterId: string) => Promise<boolean> = async () => false,
 ): Promise<Replaced> {
@@ -63,7 +61,7 @@ export async function replaceState(
   if (busy.has(storage)) throw errTooManyRequests();
   busy.add(storage);
   try {
-    return await replace(file, bump, administered, isCopy);
+    return await replace(file, raise, administered, isCopy);
   } finally {
     busy.delete(storage);
     dropRestored(storage.sql);
@@ -72,7 +70,7 @@ export async function replaceState(
 
 async function replace(
   file: AsyncIterable<Uint8Array>,
-  bump: number,
+  raise: RevisionRaise,
   administered: Administered,
   isCopy: (clusterId: string) => Promise<boolean>,
 ): Promise<Replaced> {
@@ -81,32 +79,35 @@ async function replace(
   let stores = 0;
   const sinkOf: SinkFactory<ReturnType<RestoredVersions["finish"]>> = (options) => {
     if (stores++ > 0) throw errUnsupported("the snapshot contains namespaces: save and restore each one alone");
-    return new RestoredVersions(storage.sql, options, bump === 0 && replica.store.revision <= options.revision);
+    return new RestoredVersions(storage.sql, options, raise.bump === 0 && replica.store.revision <= options.revision);
   };
   const { header, versions, leases, sessions, auth: savedAuth } = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
   const { revision: revisionBefore, clockMs, rules, index } = header;
-  const auth = savedAuth === null || header.clusterId === replica.clusterId ? savedAuth : withRestoredKey(savedAuth);
   const jobOptions = { revision: revisionBefore, isCopy: await isCopy(header.clusterId) };
   const [seen, appliedIndex] = [replica.store.revision, replica.status().appliedIndex];
   member.halt();
   onReplacing();
   try {
     const jobs = storage.transactionSync(() => {
+      const kept = header.clusterId === replica.clusterId ? readAccess(storage) : undefined;
+      const auth = kept === undefined ? savedAuth && withRestoredKey(savedAuth) : kept.auth;
       adoptRestored(storage);
       const state = new SqlStateStorage(storage);
       state.load();
       state.versions.setTotals(versions);
-      const revision = Math.max(revisionBefore + bump, seen > revisionBefore ? seen + 1 : 0);
+      const revision = Math.max(raised(revisionBefore, raise), seen > revisionBefore ? seen + 1 : 0);
       if (revision > revisionBefore) state.versions.raiseRevision(revision);
       state.leases.adopt(leases);
       state.sessions.adopt(sessions);
-      startLeases(state, new SqlLeaseDeadlines(state.tables));
       // Alarms are dropped, because they refer to members and disks of the previous cluster.
       state.save({ appliedIndex: Math.max(appliedIndex, index), clockMs, alarms: [], auth, rules });
+      const restored = openState(storage);
+      if (kept !== undefined) for (const command of commandsToKeep(kept, restored)) apply(restored, command);
+      startLeases(new SqlStateStorage(storage));
       forgetLastBackup(storage.sql);
       markCreated(storage.sql);
       void storage.setAlarm(clock.wallMs());
-      return prepareJobs(openState(storage), jobOptions);
+      return prepareJobs(restored, jobOptions);
     });
     await storage.sync();
     const after = openState(storage);
@@ -122,33 +123,26 @@ function withRestoredKey(auth: string): string {
   return state.tokenKey === undefined ? auth : JSON.stringify({ ...state, tokenKey: restoredKey(state.tokenKey, randomId()) });
 }
 
-const openState = (storage: DurableObjectStorage): StateMachine =>
-  new StateMachine({ quotaBytes: Number.MAX_SAFE_INTEGER, storage: new SqlStateStorage(storage) });
-
 /** Call it in the transaction that swaps the state in, so that no alarm finds the jobs of a copy running. */
 function prepareJobs(state: StateMachine, options: RestoredJobsOptions): RestoredJobs {
-  const jobs = planRestoredJobs(recipeKeys(state), options);
-  const write = (): void => {
-    const outcome = state.apply(restoreCommandOf(jobs, state.auth), { index: state.appliedIndex + 1, term: 1 });
-    if (!outcome.ok) throw outcome.error;
-  };
-  if (jobs.writes.length > 0) state.within((work) => work(), write);
+  const jobs = planRestoredJobs(keysIn(state, RECIPE_KEYS), options);
+  if (jobs.writes.length > 0) apply(state, restoreCommandOf(jobs, state.auth));
   return jobs;
 }
 
-function* recipeKeys(state: StateMachine): Generator<KeyValue, void, void> {
-  for (let rest = RECIPE_KEYS; ;) {
-    const { kvs, more } = state.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
-    yield* kvs;
-    if (!more) return;
-    rest = { ...rest, key: successor(kvs.at(-1)!.key) };
-  }
+function apply(state: StateMachine, command: Command): void {
+  const write = (): void => {
+    const outcome = state.apply(command, { index: state.appliedIndex + 1, term: 1 });
+    if (!outcome.ok) throw outcome.error;
+  };
+  state.within((work) => work(), write);
 }
 
 /** Gives each lease its full TTL or the remaining time in the snapshot, like a new leader. */
-function startLeases({ leases }: SqlStateStorage, deadlines: SqlLeaseDeadlines): void {
-  const now = clock.wallMs();
-  for (const { id, ttlSeconds, remainingMs, v2 } of leases.all()) {
+function startLeases(state: SqlStateStorage): void {
+  state.load();
+  const [deadlines, now] = [new SqlLeaseDeadlines(state.tables), clock.wallMs()];
+  for (const { id, ttlSeconds, remainingMs, v2 } of state.leases.all()) {
     const whole = ttlSeconds * 1000;
     deadlines.set(id, v2 === null ? now + Math.min(whole, remainingMs ?? whole) : Math.max(now, v2.expiresAt));
   }

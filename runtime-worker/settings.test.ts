@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { type Env, SettingError, settingsOf, warningsOf } from "./settings.ts";
 
@@ -15,7 +16,7 @@ test("without variables, the defaults apply", () => {
     adminToken: null,
     jurisdiction: null,
     locationHint: null,
-    quotaBytes: 2 * 1024 ** 3,
+    quotaBytes: 200_000_000,
     maxRequestBytes: 1_572_864,
     maxTxnOps: 128,
     autoCompactionRevisions: 10_000,
@@ -61,6 +62,12 @@ test.each([
   ["ENABLE_V2", "yes"],
 ])("%s=%s is refused by name", (name, value) => {
   expect(() => of({ [name]: value })).toThrow(`${name} is invalid; expected `);
+});
+
+test("the variables in wrangler.toml change no default", () => {
+  const toml = readFileSync(new URL("../wrangler.toml", import.meta.url), "utf8");
+  const variables = [...toml.matchAll(/^([A-Z_]+) = "(.*)"$/gm)].map(([, name, value]) => [name!, value!] as const);
+  expect(of(Object.fromEntries(variables))).toEqual(of({}));
 });
 
 test("booleans, numbers and arrays of wrangler.toml are read", () => {

@@ -89,6 +89,8 @@ export interface Settings {
 
 /** A Durable Object can store 10 GB. A tenth is reserved for indexes, space not yet freed, and deletions when the quota is reached. */
 export const QUOTA_BYTES_MAX = 9_000_000_000;
+/** On the free plan, an object refuses even deletions at 1 GB, and rows take up to four times the size of their content. */
+const QUOTA_BYTES_DEFAULT = 200_000_000;
 
 /** A variable or binding is invalid. Anybody can get the message, so it never quotes the value, which may be a misplaced secret. */
 export class SettingError extends Error {}
@@ -103,7 +105,7 @@ export function settingsOf(env: Env): Settings {
     isOpen: oneOf(env, "OPEN", ["true", "false"]) === "true",
     jurisdiction: oneOf(env, "JURISDICTION", JURISDICTIONS),
     locationHint: oneOf(env, "LOCATION_HINT", LOCATION_HINTS),
-    quotaBytes: whole(env, "QUOTA_BYTES", { from: 1, to: QUOTA_BYTES_MAX, otherwise: 2 * 1024 ** 3 }),
+    quotaBytes: whole(env, "QUOTA_BYTES", { from: 1, to: QUOTA_BYTES_MAX, otherwise: QUOTA_BYTES_DEFAULT }),
     // The key and value of a write are stored in one row.
     maxRequestBytes: whole(env, "MAX_REQUEST_BYTES", { from: 1, to: ROW_BYTES_MAX - 100_000, otherwise: 1_572_864 }),
     maxTxnOps: whole(env, "MAX_TXN_OPS", { from: 1, to: 10_000, otherwise: 128 }),

@@ -6,6 +6,7 @@ import { QuorateError } from "../errors.ts";
 import { finishHash, hashBytes } from "./mvcc/version.ts";
 import type { NamespaceChange } from "./namespace-change.ts";
 import { LIMIT_NAMES, NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
+import { type RevisionRaise, raised } from "./snapshot/restored-revision.ts";
 
 export interface NamespaceRecord {
   readonly name: string;
@@ -70,8 +71,8 @@ function recordHash({ name, generation, sinceMs, nextRevision, hadAuth, limits }
 }
 
 /** The records for a restored cluster whose revisions are raised. A deleted name may have been used again after the backup. */
-export const raisedRecords = (records: readonly NamespaceRecord[], by: number): NamespaceRecord[] =>
-  records.map((record) => (record.nextRevision === 0 ? record : { ...record, nextRevision: record.nextRevision + by }));
+export const raisedRecords = (records: readonly NamespaceRecord[], raise: RevisionRaise): NamespaceRecord[] =>
+  records.map((record) => (record.nextRevision === 0 ? record : { ...record, nextRevision: raised(record.nextRevision, raise) }));
 
 /** Checks what a change requires of its namespace. @param revision undefined if it does not exist @throws QuorateError */
 export function checkChange(change: NamespaceChange, revision: number | undefined): void {

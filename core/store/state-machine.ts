@@ -53,6 +53,7 @@ import { NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
 import type { NamespaceChange } from "./namespace-change.ts";
 import { checkChange, errNamespaceClosed, errNamespaceGone, raisedRecords, revisionAfterDeletion } from "./namespace-registry.ts";
 import { Namespaces } from "./namespaces.ts";
+import { type RevisionRaise, raised } from "./snapshot/restored-revision.ts";
 import { applyV2, expireV2 } from "./v2-tree/v2-tree.ts";
 import type { CommittedRecord } from "./version-store-port.ts";
 import { type ParentLink, type StateMachineOptions, type StorageTransaction, StoreState } from "./store-state.ts";
@@ -161,6 +162,12 @@ export class StateMachine extends StoreReader {
   /** The namespaces that are part of the replicated state, in the order of their names. */
   namespaces(): (readonly [name: string, store: StateMachine])[] {
     return this.#namespaces.replicated();
+  }
+
+  /** The highest revision of this store and its namespaces. It includes deleted ones, so it never falls. */
+  highestRevision(): number {
+    const ofDeleted = this.state.registry.all().reduce((highest, { nextRevision }) => Math.max(highest, nextRevision), 0);
+    return this.namespaces().reduce((highest, [, { revision }]) => Math.max(highest, revision), Math.max(this.revision, ofDeleted));
   }
 
   #applyInNamespace(command: Extract<Command, { readonly kind: "namespace" }>, entry: EntryPosition): Outcome {
@@ -457,11 +464,15 @@ export class StateMachine extends StoreReader {
    * `VersionStore.raiseRevision`. @param transaction see `within`
    */
   raiseRevision(revision: number, transaction = runDirectly): void {
+    this.raiseRevisions({ bump: revision - this.revision }, transaction);
+  }
+
+  /** Like `raiseRevision`, with a rule for all stores. */
+  raiseRevisions(raise: RevisionRaise, transaction = runDirectly): void {
     this.flush();
-    const by = revision - this.revision;
-    for (const [, store] of this.namespaces()) store.raiseRevision(store.revision + by);
-    this.state.registry.load(raisedRecords(this.state.registry.all(), by));
-    this.within(transaction, () => this.state.versions.raiseRevision(revision));
+    for (const [, store] of this.namespaces()) store.raiseRevisions(raise);
+    this.state.registry.load(raisedRecords(this.state.registry.all(), raise));
+    this.within(transaction, () => this.state.versions.raiseRevision(raised(this.revision, raise)));
     this.state.versionsReplaced();
     this.v2.reset();
   }

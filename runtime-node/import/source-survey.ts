@@ -1,5 +1,5 @@
 /** What an import finds out about its source before it writes anything, and tells the user. */
-import { destinationIn } from "../../core/api/v1/jobs/restored-jobs.ts";
+import { destinationIn, isJob } from "../../core/api/v1/jobs/restored-jobs.ts";
 import { bytesOf } from "../cli/output/printer.ts";
 import { printError } from "../visible-text.ts";
 import { numberIn } from "./numbered-keys.ts";
@@ -16,14 +16,16 @@ export class SourceSurvey {
   count = 0;
   /** The highest `numberIn` of the keys that keep their numbers. */
   highestNumber = 0;
+  /** Whether a key is a schedule, a subscription, a push target or has a health check. */
+  hasJobs = false;
+  /** What the imported push targets and health checks call. */
+  readonly destinations = new Set<string>();
   readonly #keepsNames: boolean;
   #leasedKeys = 0;
   #unorderedKeys = 0;
   /** The number of skipped entries, by kind. */
   readonly #skipped = new Map<string, number>();
   readonly #notices = new RecipeNotices();
-  /** What the imported push targets and health checks call. */
-  readonly #destinations = new Set<string>();
 
   /** @param options.keepsNames false if the keys get a prefix, so that those of recipes have no effect */
   constructor({ keepsNames }: { readonly keepsNames: boolean }) {
@@ -43,8 +45,9 @@ export class SourceSurvey {
     if (!this.#keepsNames || !key.startsWith("/quorate/")) return;
     const value = bytesOf(pair.value);
     this.#notices.see(key, value, true);
+    this.hasJobs ||= isJob(key, value);
     const destination = destinationIn(key, value);
-    if (destination !== undefined) this.#destinations.add(destination);
+    if (destination !== undefined) this.destinations.add(destination);
   }
 
   /** Counts entries that will not be imported. */
@@ -59,12 +62,6 @@ export class SourceSurvey {
     if (unordered > 0)
       console.error(`keys of locks, elections and groups whose order is not known, so that a waiter may become the holder: ${unordered}`);
     for (const line of this.#notices.lines(false)) printError(line);
-    if (this.#destinations.size > 0) {
-      printError(
-        `The imported push targets and health checks will call: ${[...this.#destinations].toSorted().join(", ")}. ` +
-          "To pause all jobs of the store, run at its endpoint: quorate jobs pause",
-      );
-    }
     const skipped = Array.from(this.#skipped, ([kind, count]) => `${kind} (${count})`);
     if (skipped.length > 0) console.error(`skipped: ${skipped.join(", ")}`);
   }

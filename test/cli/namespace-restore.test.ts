@@ -93,6 +93,44 @@ test("is open to the namespace's own administrator, and keeps later revocations 
   expect((await new StoreAt(orders.url, token).fetch("GET", "/v1/kv/k")).status).toBe(401);
 });
 
+test.each([
+  ["namespace", "restore", "orders"],
+  ["import", "--from-namespace", "orders"],
+])("%s %s brings back removed access only with --with-users", async (...command) => {
+  const main = await member();
+  const open = main.in("orders");
+  await open.put("k", "v");
+  const perm = { permType: "READ", key: btoa("k") };
+  await open.v3("auth/role/add", { name: "reader" });
+  await open.v3("auth/role/grant", { name: "reader", perm });
+  for (const [name, role] of Object.entries({ deleted: "root", demoted: "root", narrowed: "reader" })) {
+    await open.v3("auth/user/add", { name, password: "pw" });
+    await open.v3("auth/user/grant", { user: name, role });
+  }
+  const orders = await open.secure("tenant");
+  const file = await backupOf(main);
+  await orders.v3("auth/user/delete", { name: "deleted" });
+  await orders.v3("auth/user/revoke", { name: "demoted", role: "root" });
+  await orders.v3("auth/role/revoke", { role: "reader", key: perm.key });
+  const read = async (name: string) =>
+    (await fetch(`${open.url}/v1/kv/k`, { headers: { authorization: `Basic ${btoa(`${name}:pw`)}` } })).status;
+  const reads = () => Promise.all(["deleted", "demoted", "narrowed"].map(read));
+  const run = (...flags: string[]) => quorate(...command, file, "--endpoints", open.url, "--user", "root:tenant", ...flags);
+
+  const named = /user deleted, user demoted, role reader\..* --with-users/;
+  expect(await run()).toMatchObject({ code: 0, stderr: expect.stringMatching(named) });
+  expect(await reads()).toEqual([401, 403, 403]);
+  expect(await run("--with-users")).toMatchObject({ code: 0 });
+  expect(await reads()).toEqual([200, 200, 200]);
+});
+
+test("a store that has only gained users gets those of an import", async () => {
+  const [source, target] = [await member(), await (await member()).secure("target")];
+  await source.v3("auth/user/add", { name: "ann", password: "anns" });
+  expect(await quorate("import", await backupOf(source), "--endpoints", target.url, "--user", "root:target")).toMatchObject({ code: 0 });
+  expect(await target.v3("auth/user/list", {})).toMatchObject({ users: ["ann", "root"] });
+});
+
 async function busyBackup(): Promise<{ readonly file: string; readonly revision: number }> {
   const main = await member();
   for (let n = 1; n <= 20; n++) await main.in("orders").put("k", String(n));
@@ -103,7 +141,8 @@ test("never lets revisions go backwards in another cluster", async () => {
   const [{ file, revision }, other] = [await busyBackup(), await member()];
   expect(await restore(other, "copy", file, "--from", "orders")).toMatchObject({ code: 0 });
   expect(await other.in("copy").keys()).toEqual({ k: "20" });
-  expect(await other.in("copy").revision()).toBeGreaterThan(revision);
+  // The original may have got far beyond its backup.
+  expect(await other.in("copy").revision()).toBeGreaterThan(revision + 1_000_000);
   await other.in("orders").put("k", "mine");
   expect(await restore(other, "orders", file, "--overwrite")).toMatchObject({ code: 1, stderr: expect.stringContaining("fencing tokens") });
   expect(await restore(other, "orders", file, "--overwrite", "--allow-lower-revision")).toMatchObject({ code: 0 });

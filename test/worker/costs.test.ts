@@ -81,7 +81,7 @@ async function costOfRun({ isScheduled, hasTxn, hasSubscription }: Workload): Pr
     if (idleMs < HIBERNATION_MS) return;
     member?.halt();
     const callbacks = { clientUrl: () => null, onError: raise, onFailed: raise, onNotice: () => {}, audit: undefined };
-    member = await NamespaceMember.open({ storage: storage as never, settings, version: "1", bucket: undefined, ...callbacks });
+    member = await NamespaceMember.open({ storage: storage as never, settings, version: "1", ...callbacks });
   };
   const runFor = async (intervals: number): Promise<Cost> => {
     for (let interval = 0; interval < intervals; interval++) {

@@ -129,9 +129,14 @@ describe.skipIf(workerd === undefined)("moving (skipped where workerd is not the
       base64("1"),
       "etcdserver: mvcc: required revision has been compacted",
     ]);
-    expect((await restore(object, file)).body).toMatchObject({ revisionBefore: 2, revision: 1_000_002 });
+    expect((await restore(object, file, "?bump=1000000")).body).toMatchObject({ revisionBefore: 2, revision: 1_000_002 });
     await untilBack(object);
     expect(await put(object, "a", "3")).toMatchObject({ header: { revision: "1000003" } });
+    const least = Date.now() * 100;
+    const { revision } = (await restore(object, file)).body as { revision: number };
+    await untilBack(object);
+    expect(revision).toBeGreaterThanOrEqual(least);
+    expect(await put(object, "a", "4")).toMatchObject({ header: { revision: String(revision + 1) } });
   });
 
   test("users imported from etcd sign in with their passwords", async () => {

@@ -44,7 +44,7 @@ export function renewedSnapshot(
     ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...position, index: state.header.index }, bump)] as const,
   );
   const hashes = within.map(([name, { hash }]) => [name, hash] as const);
-  const registry = raisedRecords(saved.registry ?? [], bump);
+  const registry = raisedRecords(saved.registry ?? [], { bump });
   return {
     position,
     versions: new VersionStream({

@@ -28,7 +28,7 @@ export interface RestoredJobs {
 export interface RestoredJobsOptions {
   /** Revision of the backup. */
   readonly revision: number;
-  /** Whether the original may still be running. A copy without jobs is not paused. */
+  /** Whether the original may still be running. Only then are jobs paused, and only if there are any. */
   readonly isCopy: boolean;
 }
 
@@ -79,7 +79,7 @@ export function destinationIn(key: Bytes, value: Content): string | undefined {
 
 /** The writes of a plan as a command of root, for a restore that works on the state directly. */
 export function restoreCommandOf(
-  { writes }: RestoredJobs,
+  { writes }: Pick<RestoredJobs, "writes">,
   auth: Pick<AuthView, "enabled" | "revision">,
 ): Extract<Command, { kind: "txn" }> {
   // The store's clock never goes back, so the time 0 leaves it unchanged.
@@ -87,7 +87,7 @@ export function restoreCommandOf(
 }
 
 /** What to tell the operator; undefined if nothing is paused or called. */
-export function describeJobs(store: string, { isPaused, destinations }: RestoredJobs): string | undefined {
+export function describeJobs(store: string, { isPaused, destinations }: Omit<RestoredJobs, "writes">): string | undefined {
   const called = destinations.join(", ");
   if (!isPaused) return called === "" ? undefined : `The push targets and health checks of ${store} will call: ${called}`;
   const path = store === DEFAULT_NAMESPACE ? "" : `/ns/${store}`;

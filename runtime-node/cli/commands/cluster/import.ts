@@ -6,6 +6,8 @@ import { type Command, Option } from "commander";
 import { SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
 import { GENERATIONS_PREFIX } from "../../../../core/api/auth/token-generations.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
+import { PAUSED_KEY } from "../../../../core/api/v1/jobs/restore-keys.ts";
+import { describeJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
@@ -13,8 +15,9 @@ import { namespaceOf } from "../../../import/backup-namespaces.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../../../import/etcd-state.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { adviceOnNumbers } from "../../../import/numbered-keys.ts";
+import { patiently } from "../../../import/patiently.ts";
 import { type OrderedPair, putEntries } from "../../../import/put-entries.ts";
-import { type Users, putUsers } from "../../../import/put-users.ts";
+import { type Users, WITH_USERS, countsOf, putUsers, takesHashes } from "../../../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "../../../import/source.ts";
 import { SourceSurvey } from "../../../import/source-survey.ts";
@@ -35,6 +38,7 @@ interface ImportFlags extends SourceOptions {
   readonly prefix: string;
   readonly format?: Format;
   readonly leases: boolean;
+  readonly withUsers?: boolean;
   readonly dryRun?: boolean;
   readonly separator: string;
 }
@@ -63,10 +67,11 @@ export function command(): Command {
   command.addOption(new Option("--separator <TEXT>", "text between nested names of YAML or plain JSON").default(SEPARATOR, SEPARATOR));
   command.option("--from-namespace <NAME>", "store of a cluster's backup to read, or default (default: the one in --endpoints)");
   command.option("--no-leases", "import keys with a lease as permanent keys");
+  command.option(...WITH_USERS);
   command.option("--dry-run", "print what would be written and skipped");
   addSourceFlags(command);
   command.withNotes(
-    "The file may be compressed with gzip. A backup may also be given as for quorate snapshot restore. See docs/operations/migrating.md.",
+    "If the file has jobs, those of the store are paused until quorate jobs resume. The file may be compressed with gzip. A backup may also be given as for quorate snapshot restore. See docs/operations/migrating.md.",
   );
   return onCluster<ImportFlags>(command, async (run, [path], flags) => {
     if (path === undefined) return importFrom(undefined, run, flags);
@@ -84,7 +89,7 @@ async function importFrom(path: string | undefined, { cluster, print }: Run, fla
     const source = chosenStore(whole, cluster, flags);
     // Without a path in the endpoints, the keys of a namespace go to the namespace of the same name.
     const name = addressedStore(cluster) ?? flags.fromNamespace ?? DEFAULT_NAMESPACE;
-    await inNamespace(cluster, name, (target) => write(source, target, print, flags));
+    await inNamespace(cluster, name, (target) => write(source, name, target, print, flags));
   } finally {
     file?.close();
   }
@@ -111,12 +116,17 @@ function chosenStore(whole: Source, cluster: Cluster, { fromNamespace }: ImportF
   return saved === undefined ? whole : sourceOf(saved, `namespace ${name} of the backup`);
 }
 
-async function write(source: Source, cluster: Cluster, print: Printer, flags: ImportFlags): Promise<void> {
-  const { count, highestNumber } = scanSource(source, flags);
+async function write(source: Source, name: string, cluster: Cluster, print: Printer, flags: ImportFlags): Promise<void> {
+  const { count, highestNumber, hasJobs, destinations } = scanSource(source, flags);
+  const called = [...destinations].toSorted();
   if (flags.dryRun === true) {
     if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
+    if (hasJobs)
+      printError(`The jobs of ${name} would be paused.${called.length > 0 ? ` The imported ones call: ${called.join(", ")}` : ""}`);
     return print.write(`${count} keys would be written\n`);
   }
+  // The source may still run these jobs, and they start as soon as they are written.
+  if (hasJobs) await patiently(() => cluster.call("kv/put", { key: btoa(PAUSED_KEY) }, { repeatable: true }));
   const progress = new Progress(`of ${count} keys written`);
   let revision = 0;
   try {
@@ -132,13 +142,13 @@ async function write(source: Source, cluster: Cluster, print: Printer, flags: Im
   if (highestNumber > revision) console.error(adviceOnNumbers(highestNumber, revision));
   const { users } = source;
   if (users !== undefined && isWhole(flags) && countOf(users) > 0) {
-    const isDone = await putUsers(cluster, users);
-    console.error(
-      isDone
-        ? `added with their passwords: ${namesOf(users)}`
-        : `skipped: ${namesOf(users)}, which only an administrator of a Quorate store can import`,
+    printError(
+      (await takesHashes(cluster))
+        ? await putUsers(cluster, users, flags.withUsers === true)
+        : `skipped: ${countsOf(users)}, which only an administrator of a Quorate store can import`,
     );
   }
+  if (hasJobs) printError(describeJobs(name, { isPaused: true, destinations: called })!);
 }
 
 /** @param file undefined: standard input */
@@ -178,7 +188,6 @@ function scanSource(source: Source, flags: ImportFlags): SourceSurvey {
 const isWhole = ({ only, prefix }: ImportFlags): boolean => only === "" && prefix === "";
 
 const countOf = (users: Users): number => users.userNames().length + users.roleNames().length;
-const namesOf = (users: Users): string => `users (${users.userNames().length}), roles (${users.roleNames().length})`;
 
 /** Quoted, so that spaces and line ends in a value can be seen. */
 const lineOf = ({ key, value }: Pair): string => `${goQuote(bytesOf(key))} = ${goQuote(bytesOf(value))}\n`;

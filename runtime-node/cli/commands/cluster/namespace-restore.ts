@@ -5,16 +5,17 @@ import { tmpdir } from "node:os";
 import type { Command } from "commander";
 import { NAMESPACES_PATH, type NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { DEFAULT_NAMESPACE, isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
-import { RECIPE_KEYS, type RestoredJobs, describeJobs, planRestoredJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
+import { RECIPE_KEYS, type RestoredJobs, describeJobs, isJob, planRestoredJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { isTransient } from "../../../../core/recipes/retry.ts";
 import { versionBytes } from "../../../../core/store/mvcc/version.ts";
+import { raiseByClock, raised } from "../../../../core/store/snapshot/restored-revision.ts";
 import { Seal } from "../../../../core/store/snapshot/snapshot-seal.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
 import { namespaceOf } from "../../../import/backup-namespaces.ts";
 import { patiently } from "../../../import/patiently.ts";
-import { putUsers, takesHashes } from "../../../import/put-users.ts";
+import { WITH_USERS, putUsers, takesHashes } from "../../../import/put-users.ts";
 import { RecipeNotices } from "../../../import/recipe-notices.ts";
 import { lackOfLeases, lackOfSpace } from "../../../import/restore-room.ts";
 import {
@@ -42,6 +43,7 @@ interface RestoreFlags extends SourceOptions {
   readonly from?: string;
   readonly overwrite?: boolean;
   readonly drill?: boolean;
+  readonly withUsers?: boolean;
   readonly app?: boolean;
   readonly dryRun?: boolean;
   readonly allowLowerRevision?: boolean;
@@ -62,16 +64,17 @@ export function restoreCommand(): Command {
   command.argument("<backup>", "backup file, directory of scheduled backups, or s3://BUCKET/PREFIX[/NAME]");
   command.option("--from <NAME>", "namespace of the backup to read (default: the same name)");
   command.option("--overwrite", "change and delete the keys that were written since the backup");
-  command.option("--drill", "pause its schedules, subscriptions, push targets and health checks, as under another name");
+  command.option("--drill", "pause its schedules, subscriptions, push targets and health checks even if it has them already");
+  command.option(...WITH_USERS);
   command.option("--app", 'make the namespace an app, so that "quorate app create" can issue its credentials');
   command.option("--dry-run", "print how many keys would change");
   command.option("--allow-lower-revision", "also restore into a namespace with a lower revision than the backup");
   command.option("--to-file <FILE>", "write a backup of only this namespace, and change no store");
   addSourceFlags(command);
   command.withNotes(`
-Afterwards the namespace has exactly the keys of the backup. Their leases start again with their full time to live. Users and roles of
-the backup are added; existing users keep their passwords, and revoked tokens stay revoked. If the namespace had authentication, it is
-turned on. The restore is not atomic: stop the namespace's clients first, and run the command again if it is interrupted.`);
+Afterwards the namespace has exactly the keys of the backup. Their leases start again with their full time to live. Access that was
+removed stays removed, but a new namespace gets the users of the backup. If the backup has authentication, it is turned on. If jobs are
+written, they are paused. The restore is not atomic: stop the namespace's clients first, and run the command again if it is interrupted.`);
   return onCluster<RestoreFlags>(command, async ({ cluster, print }, [name, backup], flags) => {
     checkName(name!, cluster);
     if (flags.app === true && name === DEFAULT_NAMESPACE) throw new CommandError("the default store cannot be an app", EXIT.usage);
@@ -112,9 +115,6 @@ async function restore(restoring: Restore): Promise<void> {
   const { target, name, saved, flags, print } = restoring;
   const backup = `revision ${saved.header.revision} of the backup`;
   const before = await statusOf(restoring);
-  const isCopy = flags.drill === true || (flags.from ?? name) !== name;
-  const jobs = planRestoredJobs(saved.newest(RECIPE_KEYS.key), { revision: saved.header.revision, isCopy });
-  if (flags.dryRun === true && !jobs.isPaused) printJobs(name, jobs);
   if (before === "absent" && flags.dryRun === true) {
     return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
   }
@@ -137,9 +137,9 @@ async function restore(restoring: Restore): Promise<void> {
   await checkAllowed(restoring, plan);
   const leases = await grantLeases(target, plan);
   const isCreated = before === "absent" || known?.limits.requestsPerSecond === RATE_WHILE_RESTORING;
+  const jobs = await prepareJobs(target, planJobs(restoring, plan));
   const progress = new Progress(`of ${missing.length + changed.length + plan.deletions.length + plan.lastDeletions.length} keys restored`);
   try {
-    printJobs(name, await prepareJobs(target, jobs));
     await applyRestore(target, saved, plan, leases, (count) => progress.add(count)).finally(() => progress.end());
     printNotices(saved, plan, isCreated);
     if (changed.length + added.length > 0) await printHistory(target, plan);
@@ -151,6 +151,15 @@ async function restore(restoring: Restore): Promise<void> {
     throw error;
   }
   print.write(`${name} is restored to ${backup}: ${counts}\n`);
+  printJobs(name, jobs);
+}
+
+/** A namespace that has all jobs of the backup already is no copy, so they keep running. */
+function planJobs({ saved, flags }: Restore, plan: RestorePlan): RestoredJobs {
+  const written = writtenBy(plan);
+  let isCopy = flags.drill === true;
+  for (const { key, value } of saved.newest(RECIPE_KEYS.key)) isCopy ||= written.has(key) && isJob(key, value);
+  return planRestoredJobs(saved.newest(RECIPE_KEYS.key), { revision: saved.header.revision, isCopy });
 }
 
 /** Comes before the keys and users, because a namespace that has either cannot become an app. @throws CommandError */
@@ -190,7 +199,7 @@ async function statusOf({ cluster, name }: Restore): Promise<NamespaceStatus | "
   }
 }
 
-/** Creates the namespace at no lower revision than the backup's. Its limits follow later, because it may have exceeded them. */
+/** Creates the namespace above every revision that its original may have reached. Its limits follow later, because it may have exceeded them. */
 async function create({ cluster, name, saved }: Restore): Promise<NamespaceStatus> {
   let bytes = 0;
   for (const version of saved.newest()) bytes += versionBytes(version);
@@ -198,7 +207,8 @@ async function create({ cluster, name, saved }: Restore): Promise<NamespaceStatu
   // The quota is needed from the start, because it may be above the default. A request counts a little more than its keys.
   const quotaBytes = quota === null ? null : Math.max(quota, Math.ceil(bytes * 1.1));
   const limits = saved.limits === undefined ? {} : { quotaBytes, requestsPerSecond: RATE_WHILE_RESTORING };
-  return cluster.v1("PUT", `${NAMESPACES_PATH}/${name}?only=create`, { ...limits, minRevision: saved.header.revision });
+  const minRevision = raised(saved.header.revision, raiseByClock(Date.now()));
+  return cluster.v1("PUT", `${NAMESPACES_PATH}/${name}?only=create`, { ...limits, minRevision });
 }
 
 async function applyLimits({ cluster, name, saved }: Restore): Promise<void> {
@@ -225,11 +235,8 @@ async function checkAllowed({ target, name, saved, flags }: Restore, { revision,
   }
 }
 
-async function restoreUsers({ target, name, saved: { auth } }: Restore): Promise<void> {
-  const [users, roles] = [auth.userNames().length, auth.roleNames().length];
-  if (users + roles === 0) return;
-  if (!(await putUsers(target, auth))) throw new CommandError(`the users of ${name} could not be added`);
-  printError(`users (${users}) and roles (${roles}) of the backup are present`);
+async function restoreUsers({ target, flags, saved: { auth } }: Restore): Promise<void> {
+  if (auth.userNames().length + auth.roleNames().length > 0) printError(await putUsers(target, auth, flags.withUsers === true));
 }
 
 /** Authentication is turned on last, because the caller's own credentials may not be valid in the namespace after that. */

@@ -137,7 +137,6 @@ bindings = [{ name = "NAMESPACES", class_name = "QuorateNamespace" }, { name = "
 
 # To back up each changed namespace once a day, create a bucket and uncomment the binding:
 #   npx wrangler r2 bucket create quorate-backups
-# Give each deployment a bucket of its own.
 # [[r2_buckets]]
 # binding = "BACKUPS"
 # bucket_name = "quorate-backups"
