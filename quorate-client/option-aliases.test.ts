@@ -20,7 +20,7 @@ async function post(middleware: MiddlewareHandler, handler = (): void => {}): Pr
   return app.request("/", { method: "POST", headers: { "idempotency-key": "a" } });
 }
 
-describe.each([{ timeout: 300 }, { patience: 300 }, { timeout: 300, patience: "1m" }])("%j", (options) => {
+describe.each([{ timeout: "300ms" }, { patience: "300ms" }, { timeout: "300ms", patience: "1m" }])("%j", (options) => {
   test.each<[string, () => Promise<unknown>]>([
     ["Limiter", () => client.q.limiter("a", { limit: 1, per: "1s", ...options }).take("me")],
     ["config", () => post(config(client.q, "a", {}, options))],
@@ -81,7 +81,7 @@ test.each([
   [NaN, "it is NaN"],
   [Infinity, "it is Infinity"],
 ])("the timeout %d is rejected", (timeout, message) => {
-  expect(() => client.q.limiter("a", { timeout })).toThrow(message);
+  expect(() => client.q.limiter("a", { timeout: timeout as never })).toThrow(message);
 });
 
 test("a limiter with a patience of 0 still sends its request", async () => {

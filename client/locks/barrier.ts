@@ -20,7 +20,6 @@ import { deadlineOf, poll, pollOnce } from "../operations/polls.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { checkAcquireOptions } from "./entry-options.ts";
-import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 function pathOf(name: string): string {
   return `/v1/barriers/${segmentOf(name)}`;
@@ -72,9 +71,8 @@ export async function closeBarrier(context: RecipeContext, name: string, options
  * @throws QuorateError `held` on timeout, with `details.closed` for a further wait; the signal's reason
  */
 export function waitAtBarrier(context: RecipeContext, name: string, options: BarrierWait = {}): Promise<void> {
-  const limited = timeoutAsWait(options);
-  refuseUnknown("barrier.wait", limited, ["wait", "closed", "signal"]);
-  return withWaitTimeout(context, limited, (given) => waitAt(context, name, given));
+  refuseUnknown("barrier.wait", options, ["wait", "closed", "signal"]);
+  return withWaitTimeout(context, options, (given) => waitAt(context, name, given));
 }
 
 function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {

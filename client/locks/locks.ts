@@ -5,7 +5,6 @@ import { type Holds, acquireAll } from "../../core/recipes/locks/locks.ts";
 import { withWaitTimeout } from "../operations/operation.ts";
 import { pollOnce, rejoining } from "../operations/polls.ts";
 import { acquireLock } from "./lock.ts";
-import { timeoutAsWait } from "./timeout-as-wait.ts";
 import { checkAcquireOptions } from "./entry-options.ts";
 
 /**
@@ -14,7 +13,7 @@ import { checkAcquireOptions } from "./entry-options.ts";
  */
 export async function acquireLocks(context: RecipeContext, names: readonly string[], options: LockOptions = {}): Promise<Holds> {
   checkAcquireOptions("locks", options, ["wait", "owner"]);
-  return withWaitTimeout(context, timeoutAsWait(options), (given) =>
+  return withWaitTimeout(context, options, (given) =>
     rejoining(context, given, (untilMs, isFirst) =>
       pollOnce(context, { untilMs, signal: given.signal, isFirst }, (_waitMs, _isLast, nowMs) => {
         const wait = untilMs === Infinity ? undefined : `${Math.ceil(Math.max(0, untilMs - nowMs))}ms`;

@@ -18,7 +18,6 @@ import { type Waited, deadlineOf, poll, rejoining, waitedIn } from "../operation
 import type { OperationStore } from "../wire/wire.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { checkAcquireOptions } from "./entry-options.ts";
-import { timeoutAsWait } from "./timeout-as-wait.ts";
 
 /** One party of a complete round. */
 export class Rendezvous implements RendezvousTicket {
@@ -73,9 +72,8 @@ export async function enterRendezvous(
   parties: number,
   options: AcquireOptions = {},
 ): Promise<Rendezvous> {
-  const limited = timeoutAsWait(options);
-  checkAcquireOptions("rendezvous.enter", limited, ["wait"]);
-  const met = await withWaitTimeout(context, limited, (given) =>
+  checkAcquireOptions("rendezvous.enter", options, ["wait"]);
+  const met = await withWaitTimeout(context, options, (given) =>
     runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
       const found = await rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, true));
       if (!isMet(found)) throw errIncomplete(name);

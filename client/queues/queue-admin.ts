@@ -11,6 +11,9 @@ import { queuePath } from "./queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
+/** The fields that only some kinds of condition have. */
+const GATE_FIELDS = { manual: [], size: ["size"], has: ["item"], members: ["group", "size"] } as const;
+
 interface StateMessage extends QueueState {
   readonly oldestAgeMs: number | null;
 }
@@ -76,7 +79,12 @@ export async function purgeDead(context: RecipeContext, name: string, options: C
  * @throws QuorateError `badField`
  */
 export async function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
-  refuseUnknown("a condition", gate, ["kind", "mode", "open", "size", "item", "group"]);
+  refuseUnknown<Record<string, unknown>>(`a condition of the kind ${gate.kind}`, gate, [
+    "kind",
+    "mode",
+    "open",
+    ...(GATE_FIELDS[gate.kind] ?? []),
+  ]);
   return runOperation("setGate", local.setGate, [context, name, gate], async (store) => {
     const { kind, open, mode } = gate;
     // The store rejects fields of other kinds, which a gate copied from another one can have.

@@ -43,13 +43,13 @@ export function parseDuration(text: string, defaultUnit?: Unit): number | undefi
  * @throws QuorateError `badField`
  */
 export function milliseconds(duration: Duration, field: string): number {
-  const whole = typeof duration === "number" ? Math.round(duration) : duration; // clocks have fractions
-  const ms = Math.round(parseDuration(String(whole), "ms") ?? Number.NaN);
+  const text = String(duration);
+  const ms = Math.round(parseDuration(text) ?? Number.NaN);
   if (Number.isSafeInteger(ms)) return ms;
-  throw errBadField(
-    field,
-    `${field} must be a duration such as "15s", "250ms" or a number of milliseconds; it is ${typeof duration === "number" ? duration : JSON.stringify(duration)}`,
-  );
+  const number = parseDuration(text, "ms");
+  if (Number.isNaN(ms) && number !== undefined) throw errBadField(field, `${field} ${missingUnit(number)}`);
+  const shown = typeof duration === "number" ? text : JSON.stringify(duration);
+  throw errBadField(field, `${field} must be a duration such as "15s" or "250ms"; it is ${shown}`);
 }
 
 /** What to tell the author of a number without a unit. It follows the name of the field. */

@@ -40,13 +40,14 @@ describe("Options", () => {
     await run(Promise.all([barrier.open(), waiting]));
   });
 
-  test.each([0, 500, 70_000])("the timeout, after which wait, enter and leave fail with held: %i ms", async (wait) => {
+  test.each([0, 500, 70_000])("the timeout, after which wait, enter and leave fail with held: %i ms", async (ms) => {
+    const wait = `${ms}ms`;
     await run(barrier.close());
     const [party] = await meet(2);
     for (const call of [() => barrier.wait({ wait }), () => enter(2, { wait }), () => party!.leave({ wait })]) {
       const before = store.time.now;
       await expect(run<unknown>(call())).rejects.toMatchObject(HELD);
-      expect(store.time.now - before).toBe(wait);
+      expect(store.time.now - before).toBe(ms);
     }
   });
 

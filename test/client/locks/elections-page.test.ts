@@ -16,13 +16,6 @@ test("the options of locks apply", async ({ q }) => {
   await expect(electionOf(q).campaign("c", { signal: AbortSignal.abort(new Error("stop")) })).rejects.toThrow("stop");
 });
 
-test("unknown options are reported", async ({ q, warnings }) => {
-  const options = { wait: 0, unknown: 1 };
-  await electionOf(q).campaign("a", options);
-  await electionOf(q).resume((await electionOf(q).join("b", options)).lease, options);
-  expect(warnings).toHaveLength(3);
-});
-
 test("runAsLeader takes the value as data, and fails if its wait times out", async ({ q, other }) => {
   const work = async ({ session }: Leadership): Promise<void> => {
     expect([await leaderOf(q), session.ttlSeconds]).toEqual(["ä", 20]);

@@ -137,7 +137,7 @@ test("while the store is unreachable, a member uses the last known list, and is 
   expect([me.stale, me.members().length, keysOf(me)]).toEqual([true, 1, KEYS]);
 });
 
-test.each([0, "1s"])("a wait of %s returns a state that holds, and otherwise null", async (wait) => {
+test.each([0, "1s"] as const)("a wait of %s returns a state that holds, and otherwise null", async (wait) => {
   const group = q.group("g");
   const reached = async (): Promise<boolean[]> => {
     const asyncWait = whenGroup(q, "g", ({ members }) => Promise.resolve(members.length > 0), { wait });

@@ -100,8 +100,8 @@ describe.each(["server", "client"])("with recipes in the %s", (place) => {
 
   test("calls that do not wait are refused what their session holds", async () => {
     for (const { acquire } of KINDS) await store.run(acquire(q, "a", { session }));
-    const options = { session, wait: 0 };
-    expect(await store.run(Promise.all([sdk.tryLock(q, "a", options), sdk.tryPermits(q, "a", options)]))).toEqual([null, null]);
+    const options = { session, wait: "0s" };
+    expect(await store.run(Promise.all([sdk.tryLock(q, "a", { session }), sdk.tryPermits(q, "a", { session })]))).toEqual([null, null]);
     const queued = [sdk.queueForLock(q, "a", options), sdk.queueForPermits(q, "a", options), sdk.queueForRw(q, "a", "write", options)];
     for (const ticket of await store.run(Promise.all(queued))) expect(ticket).toHaveProperty("position", 1);
   });

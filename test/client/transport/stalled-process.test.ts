@@ -76,6 +76,6 @@ describe.each([
 test("without a stall, a slow store gets exactly the timeout, and the limiter logs its decision", async () => {
   const { q } = stallingClient(1_500);
   const beganMs = store.time.now;
-  expect(await store.run(new Limiter(q, "slow", { ...RULE, timeout: 1_001 }).take("s"))).toMatchObject({ ok: false, by: "error" });
+  expect(await store.run(new Limiter(q, "slow", { ...RULE, timeout: "1001ms" }).take("s"))).toMatchObject({ ok: false, by: "error" });
   expect([store.time.now - beganMs, lines]).toEqual([1_001, [expect.stringContaining('the limiter "slow" has decided without the store')]]);
 });

@@ -133,7 +133,7 @@ test("a write whose response was lost stays unknown if its retries are refused",
 
 test.each(["black-holed", "partitioned"] as const)("a limiter with a short timeout leaves a %s member", async (fault) => {
   const { q, time, fail } = await started("follower", fault);
-  const limiter = q.limiter("a", { limit: 9, per: "1s", timeout: 190 });
+  const limiter = q.limiter("a", { limit: 9, per: "1s", timeout: "190ms" });
   fail();
   expect(await time.run(limiter.take("me"))).toMatchObject({ by: "error" });
   await time.advance(1_000);
@@ -144,7 +144,7 @@ test("cancelled calls share one health check, and keep a healthy member", async 
   const { q, time, near } = await started("follower", "black-holed");
   near.latencyMs = () => 10;
   const before = near.requests.length;
-  for (let count = 0; count < 10; count++) await time.run(q.limiter("a", { limit: 9, per: "1s", timeout: 5 }).take("me"));
+  for (let count = 0; count < 10; count++) await time.run(q.limiter("a", { limit: 9, per: "1s", timeout: "5ms" }).take("me"));
   await time.advance(1_000);
   await time.run(q.kv.get("a"));
   expect(near.requests.length - before).toBe(10 + 1 + 1);

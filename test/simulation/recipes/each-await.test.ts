@@ -15,7 +15,7 @@ const TTL_MS = 10_000;
 async function run(holder: Holder, at: number, what: "kill" | "pause"): Promise<number> {
   const lab = await RecipeLab.start();
   const client: LabClient = lab.client();
-  const first = await lab.run(holder.acquire(lab.client().context, { ttl: TTL_MS }, 0.99));
+  const first = await lab.run(holder.acquire(lab.client().context, { ttl: `${TTL_MS}ms` }, 0.99));
   lab.time.after(2_000, () => void first.hold.release());
   let struck = false;
   client.fault = ({ number }) => {
@@ -32,7 +32,7 @@ async function run(holder: Holder, at: number, what: "kill" | "pause"): Promise<
   let outcome = "";
   const { context } = client;
   void (async () => {
-    const { hold } = await holder.acquire(context, { ttl: TTL_MS }, 0.99);
+    const { hold } = await holder.acquire(context, { ttl: `${TTL_MS}ms` }, 0.99);
     const done = await writeGuarded(context, holder, hold);
     outcome = done ? "wrote" : "stale";
     await hold.release();
@@ -40,7 +40,7 @@ async function run(holder: Holder, at: number, what: "kill" | "pause"): Promise<
   await lab.advance(3_000);
   const began = lab.time.now;
   const third = lab.client();
-  const next = await lab.run(holder.acquire(third.context, { ttl: TTL_MS }, 0.99));
+  const next = await lab.run(holder.acquire(third.context, { ttl: `${TTL_MS}ms` }, 0.99));
   if (struck) expect(lab.time.now - began, `time until it is free after ${what} at call ${at}`).toBeLessThanOrEqual(TTL_MS + 1_000);
   expect(await lab.run(writeGuarded(third.context, holder, next.hold))).toBe(true);
   await lab.advance(3 * TTL_MS);

@@ -6,7 +6,7 @@ import { type Actors, expected, runActors } from "./actors.ts";
 const LIMIT = 7;
 const PER_MS = 1_000;
 const BURST = 5;
-const RULE = { limit: LIMIT, per: PER_MS, burst: BURST };
+const RULE = { limit: LIMIT, per: `${PER_MS}ms`, burst: BURST };
 const SUBJECTS = ["a", "b"];
 const PREFIX = "/quorate/limits/x/";
 /** Maximum lifetime of the data of limits that refill in less than 16 s. */

@@ -24,7 +24,7 @@ export async function runRegistries(
   let steady: Promise<Membership> | undefined;
   const { lab, faults } = await runActors(seed, "rosters", async (client, { lab: place, rng, isFaulty }) => {
     const { context } = client;
-    steady ??= Membership.join(place.client().context, "x", "here", { id: STEADY, ttl: TTL_MS });
+    steady ??= Membership.join(place.client().context, "x", "here", { id: STEADY, ttl: `${TTL_MS}ms` });
     const who = `watcher ${++watchers}`;
     void (async () => {
       for await (const step of watchGroup(context, "x")) seen.push({ who, step });
@@ -32,7 +32,7 @@ export async function runRegistries(
     while (isFaulty()) {
       await context.host.sleep(rng.exponential(1_000));
       try {
-        const member = await Membership.join(context, "x", who, { id: rng.pick(IDS), ttl: TTL_MS });
+        const member = await Membership.join(context, "x", who, { id: rng.pick(IDS), ttl: `${TTL_MS}ms` });
         joins++;
         for (let updates = rng.int(0, 3); updates > 0; updates--) {
           await context.host.sleep(rng.exponential(2_000));

@@ -27,7 +27,7 @@ export async function runRendezvous(seed: number): Promise<{ readonly faults: re
       await context.host.sleep(rng.exponential(1_000));
       try {
         const met = await enterRendezvous(context, "x", PARTIES, {
-          ttl: TTL_MS,
+          ttl: `${TTL_MS}ms`,
           ...(rng.hit(0.5) ? { wait: rng.int(0, 20_000) } : {}),
         });
         const { generation } = met;
@@ -53,7 +53,7 @@ export async function runRendezvous(seed: number): Promise<{ readonly faults: re
   for (const client of clients) client.kill();
   await lab.advance(4 * TTL_MS);
   // Without faults, as many clients as needed must now meet. Otherwise the rendezvous is stuck.
-  const last = Array.from({ length: PARTIES }, () => enterRendezvous(lab.client().context, "x", PARTIES, { ttl: TTL_MS }));
+  const last = Array.from({ length: PARTIES }, () => enterRendezvous(lab.client().context, "x", PARTIES, { ttl: `${TTL_MS}ms` }));
   const met = await lab.run(Promise.all(last));
   await lab.run(Promise.all(met.map((one) => one.leave())));
   const { faults: wrong, ready } = checkRounds(lab.history, PREFIX, PARTIES);

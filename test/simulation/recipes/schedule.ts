@@ -5,6 +5,7 @@
  * to 8% wrong. Clients are killed, paused and cut off, and the history is compacted. After the faults have stopped, the run is checked.
  */
 import { isQuorateError } from "../../../core/errors.ts";
+import { withUnit } from "../../../core/recipes/durations.ts";
 import { type LabClient, type Fault, RecipeLab } from "../../helpers/recipe-lab.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";
 import { search } from "../../history/search.ts";
@@ -90,7 +91,11 @@ export async function runHolders(holder: Holder, seed: number, members: 1 | 3 = 
     const { context } = client;
     const who = `client ${++names}`;
     const call = lab.time.now;
-    const { hold, weight } = await holder.acquire(context, options, choice);
+    const { hold, weight } = await holder.acquire(
+      context,
+      { ...options, ttl: withUnit(options.ttl), wait: withUnit(options.wait) },
+      choice,
+    );
     const from = lab.time.now;
     let releasedAt = Infinity;
     let gone: number | null = null;
@@ -156,7 +161,7 @@ export async function runHolders(holder: Holder, seed: number, members: 1 | 3 = 
   await lab.advance(6 * TTL_MS_MAX); // all waits end, and calls that were delayed are executed
   await lab.run(Promise.all(actors));
   const began = lab.time.now;
-  const last = await lab.run(holder.acquire(lab.client().context, { ttl: TTL_MS_MAX }, 0.99));
+  const last = await lab.run(holder.acquire(lab.client().context, { ttl: `${TTL_MS_MAX}ms` }, 0.99));
   if (lab.time.now - began > TTL_MS_MAX + 1_000) faults.push(`free only after ${lab.time.now - began} ms`);
   await lab.run(last.hold.release());
   await lab.advance(2 * TTL_MS_MAX);

@@ -20,7 +20,7 @@ export async function runTask(
   const { lab, faults } = await runActors(seed, "task", async ({ context }, { rng, isFaulty }) => {
     const work = async (): Promise<void> => {
       const worker = `worker${++workers}`;
-      const session = await Session.open(context, { ttl: TTL_MS });
+      const session = await Session.open(context, { ttl: `${TTL_MS}ms` });
       try {
         for (let percent = 0; percent < 100; percent += STEP) {
           await reportProgress(context, "t", worker, { state: "running", percent }, session.id);

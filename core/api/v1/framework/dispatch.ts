@@ -42,8 +42,6 @@ import { lastEventId, wantsEvents } from "./waiting.ts";
 import { CALLS, FAILOVER, REPEATS, REVISION, TIME } from "./reply.ts";
 import type { V1Services } from "./services.ts";
 import { scheduleSteps } from "../../scheduled-steps.ts";
-import { WARNING_HEADER } from "../../../recipes/unit-warning.ts";
-import { UnitWarnings } from "./unit-warnings.ts";
 import { ForwardedRequest, forwardToLeader, inOnePiece, isForLeader } from "./at-leader.ts";
 import { type LeaderMessage, type LeaderReply, isPermitRequest } from "./leader-messages.ts";
 
@@ -72,12 +70,10 @@ export class Dispatcher {
   readonly #deduplicator: Deduplicator;
   /** Created on first use, so that a request does not copy the services. */
   readonly #storeOptions = new Map<OperationGroup, MemberStoreOptions>();
-  readonly #unitWarnings: UnitWarnings;
   readonly #router: Router<() => Entry>;
 
   constructor(services: V1Services, router: Router<() => Entry>) {
     this.#router = router;
-    this.#unitWarnings = new UnitWarnings(services.onWarning);
     this.#services = services;
     this.#deduplicator = new Deduplicator(services);
     const { forwarding } = services.member;
@@ -131,11 +127,7 @@ export class Dispatcher {
   #problemReply(error: unknown, request: ApiRequest): ApiReply {
     const known = isQuorateError(error) ? error : undefined;
     if (known === undefined) this.#services.onInternalError(error, request.source);
-    const reply = problemReply(withCredentialsDetail(known ?? errInternal(), request));
-    const isRefused = reply.status <= 403; // invalid or not permitted, whatever its durations are
-    const operation = isRefused ? undefined : this.#find(request)?.operation;
-    const warning = operation && this.#unitWarnings.checkFailed(operation, request);
-    return warning === undefined ? reply : { ...reply, headers: { ...reply.headers, [WARNING_HEADER]: warning } };
+    return problemReply(withCredentialsDetail(known ?? errInternal(), request));
   }
 
   /** See `Route`. */
@@ -198,13 +190,7 @@ export class Dispatcher {
       const reply = await (key === undefined || isStream(entry, head)
         ? entry.operation.handle(call)
         : this.#deduplicator.handle(entry.operation, call, key));
-      const warning = this.#unitWarnings.check(entry.operation, head.request);
-      if (!entry.hasEvents && warning === undefined) return reply;
-      const warnings = [reply.headers[WARNING_HEADER], warning].filter(Boolean).join(" ");
-      return {
-        ...reply,
-        headers: { ...reply.headers, ...(entry.hasEvents && { vary: "accept" }), ...(warning && { [WARNING_HEADER]: warnings }) },
-      };
+      return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
     } catch (error) {
       head.member.audit?.refused(error);
       throw withMissingGrant(error, { ...head, body, services: this.#services }, entry.operation);

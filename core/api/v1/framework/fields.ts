@@ -58,9 +58,15 @@ export const delayField = parsedDuration(isSecondsOfDelay);
 /** A time for which a few hundred milliseconds are usual, so that 300 does not look like five minutes. In milliseconds. */
 export const shortDurationField = parsedDuration((number) => number < 100);
 
-/** Like `durationField` and `delayField`, for values that are stored as the client wrote them. */
-export const writtenDurationField = writtenDuration(isSecondsOfPeriod);
-export const writtenDelayField = writtenDuration(isSecondsOfDelay);
+/** A duration that is stored as the client wrote it, except that a number gets its unit. */
+function storedDuration(meansSeconds: MeansSeconds) {
+  const field = writtenDuration(meansSeconds).overwrite((value) => (Number(value) > 0 ? withUnit(Number(value)) : String(value)));
+  return field as z.ZodType<string, string | number>;
+}
+
+/** Like `durationField` and `delayField`, as text. */
+export const writtenDurationField = storedDuration(isSecondsOfPeriod);
+export const writtenDelayField = storedDuration(isSecondsOfDelay);
 
 /** Time to wait for something to happen, in milliseconds. Default: do not wait. Clients send what remains of a wait, so any number is accepted. */
 export const waitParam = parsedDuration(() => false)

@@ -19,8 +19,6 @@ export interface OperationGroup {
   readonly refusesGuard?: true;
   /** Wraps the store of `Call.context`, so that concurrent readers share the entries of lists. */
   readonly wrapStore?: (store: Store, host: Host) => Store;
-  /** Whether a body is the user's own document, which is not searched for durations without a unit. */
-  readonly hasUserBodies?: true;
 }
 
 /**

@@ -7,7 +7,7 @@ import type { OperationGroup } from "../framework/operation-group.ts";
 export const GROUPS = {
   about: { tag: "about" },
   barriers: { tag: "barriers" },
-  config: { tag: "config", txnOpsMax: CONFIG_OPS_MAX, wrapStore: sharedStore, hasUserBodies: true },
+  config: { tag: "config", txnOpsMax: CONFIG_OPS_MAX, wrapStore: sharedStore },
   counters: { tag: "counters", writesAsRecipe: true },
   elections: { tag: "elections" },
   fences: { tag: "fences", writesAsRecipe: true },

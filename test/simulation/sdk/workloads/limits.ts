@@ -3,8 +3,9 @@ import { setLimit, takeFromLimit } from "../../../../client/client.ts";
 import { ClientProcess } from "../client-process.ts";
 import type { Lab } from "../lab.ts";
 
-const RULE = { limit: 3, per: 10_000, burst: 2 };
-const REFILL_MS = RULE.per / RULE.limit;
+const PER_MS = 10_000;
+const RULE = { limit: 3, per: `${PER_MS}ms`, burst: 2 };
+const REFILL_MS = PER_MS / RULE.limit;
 /** A member learns the store's clock from the leader, and so can be behind by the latency of a few messages. */
 const CLOCK_ERROR_MS = 50;
 
@@ -39,7 +40,7 @@ export async function limits(lab: Lab): Promise<void> {
 function checkRate({ report }: Lab, allowed: readonly Allowed[]): void {
   const countIn = (from: number, until: number): number => allowed.filter((one) => one.from >= from && one.until <= until).length;
   for (const { from } of allowed) {
-    const inPeriod = countIn(from, from + RULE.per);
+    const inPeriod = countIn(from, from + PER_MS);
     report.check("limit-per-period", inPeriod <= RULE.limit + RULE.burst, `${inPeriod} were allowed in the period from ${from} ms`);
     for (const { until } of allowed.filter((one) => one.from >= from)) {
       const count = countIn(from, until);
@@ -70,7 +71,7 @@ async function changeRule(lab: Lab, { q, name }: ClientProcess, limit: string): 
   if ((await lab.attempt(setLimit(q, limit, RULE))).kind !== "done") return;
   const first = await lab.attempt(takeFromLimit(q, limit, name));
   if (first.kind !== "done") return;
-  await lab.time.sleep(RULE.per);
+  await lab.time.sleep(PER_MS);
   const second = await lab.attempt(takeFromLimit(q, limit, name));
   if (second.kind !== "done") return;
   lab.report.check("changed-limit-applies", second.value.ok, `at ${lab.now} ms, ${limit} refuses one period after its rule was relaxed`);

@@ -48,7 +48,7 @@ export async function queues(lab: Lab): Promise<void> {
 async function produce(lab: Lab, { q, rng }: ClientProcess, { accepted }: Ledger, body: string): Promise<void> {
   const queue = q.queue("q");
   if (lab.nemesis.injects("redeclaration", 0.2)) await lab.attempt(queue.configure(SETTINGS));
-  const placement = rng.hit(0.6) ? { group: rng.pick(["a", "b"]) } : { priority: rng.int(4, 6), delay: rng.pick([0, 1_500]) };
+  const placement = rng.hit(0.6) ? { group: rng.pick(["a", "b"]) } : { priority: rng.int(4, 6), delay: rng.pick(["0s", "1.5s"]) };
   const ids = new Set<string>();
   for (let left = rng.int(1, 2); left > 0; left--) {
     const outcome = await lab.attempt(queue.put(body, { ...placement, idempotencyKey: body }));
@@ -71,7 +71,7 @@ async function handle(lab: Lab, client: ClientProcess, { acks, delivered }: Ledg
   await lab.time.sleep(thaw === undefined ? rng.int(1, 500) : rng.int(3_000, 8_000));
   thaw?.();
   if (rng.hit(0.05)) return;
-  if (rng.hit(0.3)) return void (await attempt(message.nack({ delay: rng.pick([0, 1_000, 3_000]), dead: rng.hit(0.1) })));
+  if (rng.hit(0.3)) return void (await attempt(message.nack({ delay: rng.pick(["0s", "1s", "3s"]), dead: rng.hit(0.1) })));
   if (rng.hit(0.2)) await attempt(message.extend("4s"));
   const outcome = await attempt(message.ack());
   acks.push({ message, outcome });

@@ -4,7 +4,7 @@ import type { Lab } from "../lab.ts";
 import { messagesOf } from "../queue-history.ts";
 
 const EVERY_MS = 7_000;
-const SCHEDULE = { every: EVERY_MS, queue: "ticks", catchUp: "all" } as const;
+const SCHEDULE = { every: `${EVERY_MS}ms`, queue: "ticks", catchUp: "all" } as const;
 
 export async function schedules(lab: Lab): Promise<void> {
   const { q } = new ClientProcess(lab, "application");

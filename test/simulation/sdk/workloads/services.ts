@@ -67,7 +67,7 @@ export async function services(lab: Lab): Promise<void> {
 async function live(lab: Lab, client: ClientProcess, lives: Lifecycle[]): Promise<void> {
   const { q, rng, name } = client;
   const startedAt = lab.now;
-  const registered = await lab.attempt(q.services.register("api", name, ADDRESS, { ttl: TTL_MS }), "sessionLost");
+  const registered = await lab.attempt(q.services.register("api", name, ADDRESS, { ttl: `${TTL_MS}ms` }), "sessionLost");
   if (registered.kind !== "done") return;
   await lab.time.sleep(rng.int(100, 3_000));
   const end = rng.pick(["delete", "expire", "expire", "changed"] as const);

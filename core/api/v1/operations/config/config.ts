@@ -34,6 +34,7 @@ import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { lastChange } from "./last-change.ts";
 import { conditionHeaders, idempotencyKey, revisionIn } from "../../framework/conditions.ts";
 import { isJson, requireUtf8, withoutMark } from "../../framework/json-body.ts";
+import { withUnit } from "../../../../recipes/durations.ts";
 import { flagParam, nameParam, objectField, objectOf, revisionParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
@@ -350,7 +351,7 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
     const target = query.revision ?? (await lastChange(call, namespace));
     const atLeast = query.quorum === "all" ? undefined : query.quorum;
     const { wait = 0 } = query;
-    const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait, atLeast, signal });
+    const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait: withUnit(wait), atLeast, signal });
     const now: Rollout = found ?? (await configRollout(context, namespace, { signal }));
     const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
     const isUnconfirmed = body.done && now.consumers.size === 0;

@@ -130,7 +130,7 @@ const enter = operation("POST", "/v1/rendezvous/{name}", () => ({
         readyEvent(context, name, () => enterRendezvous(context, name, parties, { ttl, id, wait, signal: until })),
       );
     }
-    const options = { ttl, id, wait: wait ?? 0, signal };
+    const options = { ttl, id, wait: wait ?? "0s", signal };
     const found = await (leaves ? enterRendezvous(context, name, parties, options) : queueForRendezvous(context, name, parties, options));
     const { generation, lease } = found;
     if (!isMet(found)) return json(202, { ticket: ticketOf(found), generation, lease });

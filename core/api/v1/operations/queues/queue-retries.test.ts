@@ -36,7 +36,7 @@ describe("a group", () => {
     await put(["created", "paid"], "order");
     await put(["other"], "other");
     const first = await take();
-    await store.run(first.nack({ delay }));
+    await store.run(first.nack({ delay: `${delay}ms` }));
     expect(await takeAll()).toEqual(["other"]);
     expect(await store.run(queue().state())).toMatchObject({ visible: 1, delayed: 1, inFlight: 1 });
     expect(await store.run(messagesInFlight(q, "q", { limit: 1 }))).toMatchObject([{ body: "other" }]);
