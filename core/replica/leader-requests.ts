@@ -74,7 +74,7 @@ export class LeaderRequests {
       const options = { contentBytes, signal, checkCredentials, timeoutMs: FORWARD_REQUEST_MS_MAX };
       const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), options);
       const { reply, index } = (answer ?? DECLINED) as RequestAnswer;
-      await untilApplied(index);
+      if (!leadership.isStalled) await untilApplied(index);
       return reply ?? undefined;
     } catch (error) {
       cancel();

@@ -136,7 +136,7 @@ export interface RequestForwarding {
   /** Called when this member stops leading, or learns of another leader. */
   onFollowing?: () => void;
   /**
-   * Resolves with the leader's reply, once this member has applied what the leader had.
+   * Resolves with the leader's reply, once this member has applied what the leader had. A stalled member does not wait for that.
    * @param bytes the memory of the request
    * @returns undefined if nothing was done, and this member has to handle the request
    * @throws QuorateError noLeader or stopped if it was not sent; leaderChanged or timeout if the outcome is unknown

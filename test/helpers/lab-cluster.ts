@@ -60,6 +60,8 @@ export class LabCluster {
   delayMs: (from: Id, to: Id) => number = () => this.#rng.int(1, 8);
   /** Time after which members close a connection that has lost a message. */
   closeAfterMs = CALL_MS;
+  /** The members whose logs have no room. */
+  readonly fullDisks = new Set<Id>();
   readonly #time: VirtualTime;
   readonly #rng: SeededRandom;
   readonly #prng: Xoshiro128;
@@ -111,7 +113,7 @@ export class LabCluster {
     const transport = this.#network.transport(id);
     const meta = (one: string) => ({ name: `m${one}`, peerUrls: [`http://${one}:2380`], clientUrls: [`http://${one}:2379`] });
     const consensus = new RaftConsensus({
-      storage: new MemoryLogStorage(disk),
+      storage: Object.assign(new MemoryLogStorage(disk), { shortage: () => (this.fullDisks.has(id) ? "the disk is full" : null) }),
       transport,
       begin: async () => ({
         identity: { clusterId: "77", memberId: id, diskId: `9${id}` },

@@ -12,13 +12,15 @@ import type { ApiReply, ApiRequest, RequestSource } from "../../http/exchange.ts
 import { IDEMPOTENCY_KEY, SIGNIFICANT_HEADERS } from "../idempotency/idempotency-key.ts";
 import { identifyCaller } from "./callers.ts";
 import { type ClientRequest, sendToLeader } from "./leader-messages.ts";
+import { passesOnRenewal } from "./leaderless.ts";
 import type { Call, Operation } from "./operation.ts";
 import { queryWithoutToken } from "./request-credentials.ts";
 
 /** Whether this member has to offer a request to the leader. A request is never forwarded twice. */
-export function isForLeader({ runsAtLeader }: Operation, call: Call): boolean {
-  if (runsAtLeader === undefined || call.request instanceof ForwardedRequest) return false;
-  return call.services.member.forwarding?.isFollower() === true && runsAtLeader(call as never);
+export function isForLeader(operation: Operation, call: Call): boolean {
+  const { member } = call.services;
+  if (call.request instanceof ForwardedRequest || member.forwarding?.isFollower() !== true) return false;
+  return operation.runsAtLeader?.(call as never) === true || passesOnRenewal(operation, member);
 }
 
 /**

@@ -23,7 +23,7 @@ import { CheckedCall } from "./checked-call.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
-import { alwaysNeedsLeader, isLeaderless, withoutWaiting } from "./leaderless.ts";
+import { alwaysNeedsLeader, isLeaderless, passesOnRenewal, withoutWaiting } from "./leaderless.ts";
 import { limitLists } from "./long-lists.ts";
 import { checkTxnsSize, limitFields } from "./long-txns.ts";
 import { withMissingGrant } from "./missing-grant.ts";
@@ -179,7 +179,9 @@ export class Dispatcher {
 
   async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
     try {
-      if (alwaysNeedsLeader(entry.operation, head.request) && isLeaderless(this.#services.member)) throw errNoLeader();
+      const { member } = this.#services;
+      if (alwaysNeedsLeader(entry.operation, head.request) && isLeaderless(member) && !passesOnRenewal(entry.operation, member))
+        throw errNoLeader();
       await this.#catchUp(head.request);
       if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
       const key = idempotencyKeyOf(head.request);

@@ -19,6 +19,13 @@ export function isLeaderless(member: Member): boolean {
   return isDue;
 }
 
+/** Whether this member cannot apply writes, but has a leader to which it can leave a renewal. Its client may know no other member. */
+export function passesOnRenewal({ isRenewal = false }: Operation, member: Member): boolean {
+  if (!isRenewal || !isLeaderless(member)) return false;
+  const { isStalled = false, leaderId } = member.status();
+  return isStalled && leaderId !== "0";
+}
+
 /** Whether a request cannot succeed without a leader. It is refused before its handler runs, so it certainly has no effect. */
 export function alwaysNeedsLeader({ method, path }: Operation, request: ApiRequest): boolean {
   return method !== "GET" && !READS_WITH_POST.has(path) && !isLocalRead(request);

@@ -88,6 +88,8 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly needsTxnExtras?: (body: BodyOf<B>) => boolean;
   /** Whether a follower leaves a request to the leader: see at-leader.ts. It must not wait for other clients, or have a large reply. */
   readonly runsAtLeader?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => boolean;
+  /** Whether it keeps a lease alive. A member that cannot apply writes leaves it to the leader, instead of refusing it. */
+  readonly isRenewal?: boolean;
   /** One sentence. */
   readonly summary: string;
   readonly description?: string;

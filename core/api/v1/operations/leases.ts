@@ -60,6 +60,7 @@ function granted(lease: LeaseId, ttlMs: number): ApiReply {
 const renew = operation("PUT", "/v1/leases/{lease}", () => ({
   group: GROUPS.leases,
   repeat: "none",
+  isRenewal: true,
   summary: "Renews a lease.",
   params,
   headers: guardHeader,

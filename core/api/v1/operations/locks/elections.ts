@@ -163,6 +163,7 @@ const transfer = operation("POST", "/v1/elections/{name}/transfer", () => ({
 const renew = operation("PUT", "/v1/elections/{name}/{lease}", () => ({
   group: GROUPS.elections,
   repeat: "none",
+  isRenewal: true,
   summary: "Renews leadership or a wait queue entry. For a leader, a body replaces its value. Returns 410 if it is lost.",
   params: leasedParams,
   query: z.object({ proclaim: flagParam.describe("Replace the value even if the body is empty.") }),

@@ -122,7 +122,7 @@ export async function acquireReply(
     });
   if (query.hold === "connection") return heldStream(call, { id, acquire: acquireInStream, eventOf: grantedBy });
   if (wantsEvents(call.request)) return eventStream(services, (signal) => grantedEvent(signal, id, () => acquireInStream(signal)));
-  const options = { ttl, id, owner, wait: wait ?? 0, signal: call.signal };
+  const options = { ttl, id, owner, wait: wait ?? 0, signal: call.signal } as const;
   try {
     const held = query.queue ? await queue(options) : await acquire(options);
     // A client that disconnected during the grant does not know about the hold, and cannot resume it unless it chose the ID.
@@ -203,6 +203,7 @@ export function renewOperation<Kind extends GroupName>(kind: Kind, summary: stri
   return operation("PUT", `/v1/${kind}/{name}/{lease}`, () => ({
     group: GROUPS[kind],
     repeat: "none",
+    isRenewal: true,
     summary,
     params: leasedParams,
     replies: pollReplies,

@@ -235,6 +235,7 @@ export function heartbeatOperation<Kind extends GroupName>(
   return operation("POST", `/v1/${kind}/{name}/{id}/heartbeat`, () => ({
     group: GROUPS[kind],
     repeat: "none",
+    isRenewal: true,
     summary,
     params: entryParams,
     headers: secretHeader,
