@@ -63,6 +63,7 @@ export type ErrorReason =
   | "messageTooLarge"
   | "methodNotAllowed"
   | "mountPoint"
+  | "neededByApp"
   | "newerFormat"
   | "noLeader"
   | "noPeer"

@@ -30,6 +30,7 @@ async function issue(issuer: StoreAt, user?: string, usedAt = issuer): Promise<S
   return new StoreAt(usedAt.url, token);
 }
 
+const asRoot = (): string[] => ["--endpoints", server.url, "--user", "root:pw"];
 const issueEachKind = (admin: StoreAt): Promise<StoreAt[]> =>
   Promise.all([issue(admin), issue(admin, "root"), issue(admin.in("shop")), issue(admin.in("shop"), "app")]);
 const statuses = (...holders: readonly StoreAt[]): Promise<number[]> =>
@@ -49,11 +50,15 @@ test.each(["revoked", "deleted"])("all that a user has obtained ends when the us
   await tokens[3]!.json("PUT", `/v1/schedules/${name}`, { every: "24h", queue: "daily", body: "" });
   const waiting = tokens[3]!.fetch("GET", "/v1/watch?key=a&wait=50s").catch(() => undefined);
   expect(await statuses(...tokens)).toEqual([200, 200, 200, 200]);
-  if (name === "revoked") await root.json("POST", "/v1/tokens/revoke", { user: name });
-  else {
-    await root.v3("auth/user/delete", { name });
-    admin = await addAdministrator(name);
-  }
+  const command = [...(name === "revoked" ? ["token", "revoke", "--all-of"] : ["user", "delete"]), name, ...asRoot()];
+  expect(await quorate(...command)).toMatchObject({
+    code: 1,
+    stdout: "",
+    stderr: expect.stringMatching(/would stop the app shop.*--force/),
+  });
+  expect(await statuses(admin, ...tokens)).toEqual([200, 200, 200, 200, 200]);
+  await run(...command, "--force");
+  if (name === "deleted") admin = await addAdministrator(name);
   const later = await issueEachKind(admin);
   expect(await statuses(...tokens)).toEqual([401, 401, 401, 401]);
   expect(new Set(await statuses(...others, ...later))).toEqual(new Set([200]));
@@ -61,10 +66,31 @@ test.each(["revoked", "deleted"])("all that a user has obtained ends when the us
   expect(await root.in("shop").json("GET", `/v1/schedules/${name}`)).toMatchObject({ problem: expect.stringContaining("revoked") });
 });
 
+test("a new password ends the tokens that the user has made for themselves, and no others", async () => {
+  const admin = await addAdministrator("changed");
+  const [tokens, others] = [await issueEachKind(admin), [...(await issueEachKind(root)), await issue(root, "changed")]];
+  const waiting = [tokens[0]!, tokens[2]!].map((holder) => holder.fetch("GET", "/v1/watch?key=a&wait=50s"));
+  await tokens[0]!.json("PUT", "/v1/schedules/changed", { every: "24h", queue: "daily", body: "" });
+  await root.v3("auth/user/changepw", { name: "changed", password: "new" });
+  const later = await issueEachKind(await root.as("changed", "new"));
+  await root.json("POST", "/v1/tokens", { allow: ["kv:*:read"], ttl: "1h", user: "changed", overlap: "1h" });
+  expect(await statuses(...tokens)).toEqual([401, 200, 401, 200]);
+  expect(new Set(await statuses(...others, ...later))).toEqual(new Set([200]));
+  expect((await Promise.all(waiting)).map(({ status }) => status)).toEqual([401, 401]);
+  expect(await root.json("GET", "/v1/schedules/changed")).toMatchObject({ problem: null });
+});
+
+test("only an administrator learns which apps depend on a user", async () => {
+  await issueEachKind(await addAdministrator("needed"));
+  await root.v3("auth/user/add", { name: "plain", password: "pw" });
+  await expect((await root.as("plain", "pw")).v3("auth/user/delete", { name: "needed" })).rejects.toThrow("permission denied");
+  await expect(root.v3("auth/user/delete", { name: "needed" })).rejects.toThrow("would stop the app shop");
+});
+
 test("a deletion names the namespace that it could not cover, and can be repeated", async () => {
   const tokens = await issueEachKind(await addAdministrator("bob"));
   await root.in("shop").raise("CORRUPT");
-  await expect.soft(root.v3("auth/user/delete", { name: "bob" })).rejects.toThrow(/may still be valid in shop/);
+  expect.soft((await quorate("user", "delete", "bob", "--force", ...asRoot())).stderr).toMatch(/may still be valid in shop/);
   const { alarms } = await root.in("shop").v3<{ alarms: object[] }>("maintenance/alarm", { action: "GET" });
   await root.in("shop").v3("maintenance/alarm", { ...alarms[0], action: "DEACTIVATE" });
   await root.v3("auth/user/delete", { name: "bob" });
@@ -91,10 +117,10 @@ test("a copy accepts and can revoke the tokens of its original, which refuses th
     [root, copy, "root"],
     [root.in("shop"), copy.in("shop"), "app"],
   ] as const) {
-    await original.json("POST", "/v1/tokens/revoke", { user });
+    await original.json("POST", "/v1/tokens/revoke", { user, force: true });
     const ofOriginal = await issue(original, user, other);
     expect(await statuses(ofOriginal)).toEqual([200]);
-    await other.json("POST", "/v1/tokens/revoke", { user });
+    await other.json("POST", "/v1/tokens/revoke", { user, force: true });
     expect(await statuses(ofOriginal, await issue(other, user), await issue(other, user, original))).toEqual([401, 200, 401]);
   }
 });

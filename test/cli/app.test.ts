@@ -249,7 +249,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     for (const line of ["user add ann:pw", "user grant-role ann root"]) await admin(line);
     await run(server.url, "app create of-ann --user ann:pw");
     const advice = /app of-ann: its token was revoked.*quorate app create of-ann/;
-    expect(await admin("user delete ann")).toMatchObject({ code: 0, stdout: "User ann deleted\n", stderr: expect.stringMatching(advice) });
+    expect(await admin("user delete ann --force")).toMatchObject({ code: 0, stdout: "User ann deleted\n" });
     expect((await admin("doctor")).stdout).toMatch(new RegExp(`^warning ${advice.source}`, "m"));
     expect((await admin("namespace list")).stderr).toContain("of-ann: a revoked token");
     await app("create of-ann");
@@ -263,11 +263,12 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const apps = [];
     for (const [at, declaration] of Object.entries(jobs).entries()) {
       await declare(parseEnv((await run(server.url, `app create of-bea-${at} --user bea:pw`)).stdout), declaration);
-      apps.push({ env: await app(`rotate of-bea-${at}`), declaration });
+      apps.push({ env: await app(`rotate of-bea-${at} --overlap 0s`), declaration });
     }
     const { code, stderr } = await admin("user delete bea");
-    const named = Array.from(stderr.matchAll(/app (of-bea-\d): jobs have stopped.*quorate app sync/g), ([, name]) => name);
-    expect([code, named.toSorted()]).toEqual([0, ["of-bea-0", "of-bea-1", "of-bea-2"]]);
+    const named = Array.from(stderr.matchAll(/jobs of the app (of-bea-\d)/g), ([, name]) => name);
+    expect([code, named.toSorted()]).toEqual([1, ["of-bea-0", "of-bea-1", "of-bea-2"]]);
+    await admin("user delete bea --force");
     expect((await admin("doctor")).stdout).toContain("app of-bea-0: jobs have stopped");
     for (const { env, declaration } of apps) await declare(env, declaration);
     expect((await admin("doctor")).stdout).not.toMatch(/^(bad|warning) .*app of-bea/m);

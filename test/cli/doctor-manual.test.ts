@@ -121,6 +121,7 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
     const { QUORATE_TOKEN } = parseEnv((await at(urls.join(), "app create blog --user ann:pw")).stdout);
     await root("app create blog");
     expect((await root("user delete ann")).stderr).toContain("app blog");
+    await root("user delete ann --force");
     await expect.poll(complaints, POLL).toEqual([]); // a member that reports late may have refused the token
     expect(await at(`${urls[2]}/ns/blog`, `get a --token ${QUORATE_TOKEN}`)).toMatchObject({ stdout: "" });
     const stdout = expect.stringMatching(/^bad +app blog: its token was revoked/m);
@@ -133,7 +134,8 @@ describe.skipIf(!hasOpenssl())("on three members", () => {
     for (const line of ["user add bob:pw", "user grant-role bob root"]) await root(line);
     const { QUORATE_TOKEN } = parseEnv((await at(urls.join(), "app create pay --user bob:pw")).stdout);
     await root("app rotate pay");
-    expect((await root("user delete bob")).stderr).toMatch(/app pay: .*Deploy the current token/);
+    expect((await root("user delete bob")).stderr).toContain("would stop the app pay");
+    await root("user delete bob --force");
     await at(`${urls[2]}/ns/pay`, `get a --token ${QUORATE_TOKEN}`);
     const named = { code: 1, stdout: expect.stringMatching(/^bad +app pay: .*Deploy the current token/m) };
     for (const url of [urls[0]!, `${urls[0]}/ns/pay`]) await expect.poll(() => at(url, "doctor --user root:pw"), POLL).toMatchObject(named);

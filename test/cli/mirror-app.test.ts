@@ -225,7 +225,7 @@ test("revocations that only the destination has are kept, and those of the sourc
   const [source, dest] = await pair("single");
   const issue = (store: StoreAt) => store.json<{ id: string; token: string }>("POST", "/v1/tokens", { allow: ["kv:*:read"], ttl: "1h" });
   const early = await issue(dest);
-  await dest.json("POST", "/v1/tokens/revoke", { user: "root" });
+  await dest.json("POST", "/v1/tokens/revoke", { user: "root", force: true });
   const [own, copied, valid] = [await issue(dest), await issue(dest), await issue(dest)];
   await dest.json("POST", "/v1/tokens/revoke", { id: own.id });
   // As if both stores had the same signing key, which they do after a restore.

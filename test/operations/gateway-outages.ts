@@ -158,7 +158,7 @@ export const OUTAGES: readonly Outage[] = [
       const { site } = route.app;
       for (const line of ["user add ann:pw", "user grant-role ann root"]) await mustRun(site, line);
       route.startGateway(await route.issueGatewayToken("create", "", "--user ann:pw"));
-      await mustRun(site, "user delete ann");
+      await mustRun(site, "user delete ann --force");
     },
     finding: /its token was revoked with those of the administrator who issued it\. Run quorate app create/,
   },

@@ -73,7 +73,8 @@ export function Users() {
                   done={`Removed ${user.name}.`}
                   onDone={reload}
                 >
-                  All tokens of {user.name} become invalid immediately, including scoped tokens given to others.
+                  All tokens of {user.name} become invalid immediately, including scoped tokens given to others. If an app runs on one of
+                  them, the user is not removed.
                 </Confirm>
               </td>
             </tr>

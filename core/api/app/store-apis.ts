@@ -5,7 +5,8 @@ import type { Route } from "../http/exchange.ts";
 import { MemoryLimits } from "../memory-limits.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "../v1/routes.ts";
 import { type V1Deps, v1Services } from "../v1/framework/services.ts";
-import { revokeDeletedUser } from "../v1/jobs/revoke-user.ts";
+import { checkNoAppDependsOn } from "../v1/jobs/dependent-apps.ts";
+import { endTokensOfPassword, revokeDeletedUser } from "../v1/jobs/revoke-user.ts";
 import { v2Routes } from "../v2/routes.ts";
 import { StoreCounters } from "../v2/store-counters.ts";
 import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";
@@ -16,7 +17,10 @@ import { WatchService } from "../v3/watch/watch.ts";
 /** The same as in etcd. */
 const WATCH_PROGRESS_MS = 10 * 60_000;
 
-export interface StoreApisOptions extends Pick<ServiceDeps, "every" | "sha256" | "quotaBytes" | "onNotice" | "needsNamespaceUrls"> {
+export interface StoreApisOptions extends Pick<
+  ServiceDeps,
+  "every" | "sha256" | "quotaBytes" | "onNotice" | "needsNamespaceUrls" | "checkAuthSwitch"
+> {
   /** What the operations of v1 need. The other APIs need nearly the same. */
   readonly v1: V1Deps;
   /** Called if a handler of v3 throws an unexpected error. Default: as for v1. */
@@ -55,7 +59,12 @@ export function lazyStoreApis({ watchProgressMs = WATCH_PROGRESS_MS, hasV2 = tru
   const v1 = { ...options.v1, memoryLimits: options.v1.memoryLimits ?? new MemoryLimits() };
   const etcd = { ...v1, ...options, version: ETCD_VERSION.server };
   const watch = new WatchService({ ...etcd, progressIntervalMs: watchProgressMs });
-  const services = v3Services({ ...etcd, revokeDeletedUser: (name) => revokeDeletedUser(v1Services(v1), name) });
+  const services = v3Services({
+    ...etcd,
+    checkNoAppDependsOn: (name) => checkNoAppDependsOn(v1Services(v1), name),
+    revokeDeletedUser: (name) => revokeDeletedUser(v1Services(v1), name),
+    endTokensOfPassword: (name) => endTokensOfPassword(v1Services(v1), name),
+  });
   const v2Counters = new StoreCounters();
   const etcdRoutes = (): Route[] => [
     ...v3Routes({ ...etcd, services, watch }),

@@ -57,6 +57,7 @@ export class NamespaceAuthenticator extends Authenticator {
         user: ROOT,
         mainUser: caller.user!,
         ...(caller.identity && { identity: caller.identity }), // it limits the lifetime of tokens
+        ...(caller.isLoggedIn && { isLoggedIn: caller.isLoggedIn }),
         isCurrent: () => auth.enabled && isAppNamespace(own) && isAdministrator(auth, caller.user!),
       };
     // An anonymous caller, with the access that the namespace grants while its authentication is off, for as long as it is an administrator.

@@ -3,7 +3,7 @@ import type { OnRevoked } from "../../replica/member.ts";
 import { REVOCATION_LIST } from "../../store/revocation-list.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import type { Watcher } from "../../store/watch/watcher.ts";
-import { type TokenRef, isTokenRevoked, pathInEntry, pathOf } from "./revoked-tokens.ts";
+import { type TokenRef, hasPasswordEnded, isTokenRevoked, pathInEntry, pathOf } from "./revoked-tokens.ts";
 import { GENERATIONS_PREFIX } from "./token-generations.ts";
 
 interface Subscribers {
@@ -86,7 +86,9 @@ export class RevocationMonitor {
     [this.#suspects, this.#isScheduled] = [new Set(), false];
     for (const path of paths) {
       const subscribers = this.#tokens.get(path);
-      if (subscribers === undefined || !isTokenRevoked(this.#store(), subscribers.token, subscribers.user)) continue;
+      if (subscribers === undefined) continue;
+      const { token, user } = subscribers;
+      if (!isTokenRevoked(this.#store(), token, user) && !hasPasswordEnded(this.#store(), token, user)) continue;
       this.#forget(path);
       for (const listener of subscribers.listeners) listener();
     }

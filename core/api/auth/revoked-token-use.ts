@@ -13,6 +13,12 @@ function replacedTagsOf(store: StoreView, user: string, wallMs: number): readonl
   return generations.deadlines.flatMap(({ below, ownerTags = [] }) => (wallMs < generationEndMs(generations, below - 1) ? ownerTags : []));
 }
 
+/** The tags of the owners of a user's tokens that may not have expired yet, including replaced ones. */
+export function liveOwnerTagsOf(store: StoreView, user: string, wallMs: number): readonly string[] {
+  const { ownerTags = [], expiresAtMs = 0, lastExpiresAtMs = Infinity } = readGenerations(store, user);
+  return [...(wallMs < Math.max(expiresAtMs, lastExpiresAtMs) ? ownerTags : []), ...replacedTagsOf(store, user, wallMs)];
+}
+
 /** Whether a user has a replaced token that would still be valid, had it not been revoked with all others of its owner. */
 export const hasRevokedReplacedToken = (store: StoreView, user: string, wallMs: number): boolean =>
   replacedTagsOf(store, user, wallMs).some((tag) => isOwnerRevoked(store, tag));

@@ -1,25 +1,25 @@
 /** Revokes scoped tokens, and looks them up in this member's copy of the revocation list (core/store/revocation-list.ts). */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { errBadField } from "../../errors.ts";
 import type { RecipeContext } from "../../recipes/client-port.ts";
 import { createdAt, keysUnder, oneKey, putOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { randomLease } from "../../recipes/session/session.ts";
 import type { CommandBody, KeyRange, RangeRequest } from "../../store/command.ts";
 import { keysToCheck } from "../../store/lease/lease-keys.ts";
 import { REVOCATION_LIST, checkKeepsRevocations, countRevocations } from "../../store/revocation-list.ts";
+import { ROOT } from "../../store/auth/auth-store.ts";
 import type { StoreView } from "../../store/store-view.ts";
 import { type AppToken, recordTokenUse } from "../usage/token-use.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import type { Caller } from "./caller.ts";
 import { generationEndMs, readGenerations } from "./token-generations.ts";
-import { isOwnerRevoked } from "./token-owners.ts";
+import { parseGeneration } from "./token-id.ts";
+import { isOwnerRevoked, readOwner } from "./token-owners.ts";
 
 /** Tolerated clock skew between members. */
 const MARGIN_SECONDS = 300;
 /** The name in an entry is cut to this length, so that a full store accepts the entry. */
 const NAME_CHARS_MAX = 100;
-const ID = /^[0-9a-f]{16}(?:-([0-9a-z]{1,9})(?:-(\d+))?)?$/;
 
 /** The entries of derived tokens. */
 export const DERIVED_ENTRIES: KeyRange = keysUnder(`${REVOCATION_LIST.key}derived/` as Bytes);
@@ -53,21 +53,6 @@ export function lineageOf({ id, derivation }: TokenRef): TokenRef[] {
 /** The entries of the tokens that are derived from this one. */
 export const entriesBelow = (token: TokenRef): KeyRange => keysUnder(`${DERIVED_ENTRIES.key}${pathOf(token)}/` as Bytes);
 
-/** Creates the ID of a token. It contains the time of expiry, so that the ID alone is enough to revoke the token. */
-export function tokenId(random: string, expSeconds: number, generation: number): string {
-  return `${random}-${expSeconds.toString(36)}${generation === 0 ? "" : `-${generation}`}`;
-}
-
-/** Returns the generation in the ID of a token. See token-generations.ts. */
-export const parseGeneration = (id: string): number => Number(ID.exec(id)?.[2] ?? 0);
-
-/** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if the ID contains no expiry */
-export function expiryIn(id: string): number {
-  const [, exp] = ID.exec(id) ?? [];
-  if (exp === undefined) throw errBadField("id", "id: must be the ID of a token, as returned when it was created; or send the whole token");
-  return Number.parseInt(exp, 36);
-}
-
 /** Whether the list has an entry for the token, or for one that it is derived from. */
 export function isRevoked(store: StoreView, token: TokenRef): boolean {
   return lineageOf(token).some((one) => countRevocations(store, oneKey(keyOf(one))) > 0);
@@ -91,7 +76,7 @@ export function prepareRevocationCheck(
     const { store } = member;
     if (readAt !== store.revision) {
       const isListed = (request: RangeRequest): boolean => store.range(request).count > 0;
-      const isIssuedRevoked = isOwnerRevoked(store, id) || isListed(ofIssued!);
+      const isIssuedRevoked = isOwnerRevoked(store, id) || isListed(ofIssued!) || hasPasswordEnded(store, token, user);
       issuedEndMs = isIssuedRevoked ? -Infinity : generationEndMs(readGenerations(store, user), generation);
       isDerivedListed = ofDerived.some(isListed);
       readAt = store.revision;
@@ -110,6 +95,15 @@ export function isTokenRevoked(store: StoreView, token: TokenRef, user = ""): bo
     isOwnerRevoked(store, id) ||
     parseGeneration(id) < readGenerations(store, user).revokedBelow
   );
+}
+
+/** Whether a user has made the token for themselves, and has got a new password since. */
+export function hasPasswordEnded(store: StoreView, { id }: TokenRef, user: string): boolean {
+  const { selfIssuedBelow } = readGenerations(store, user);
+  if (selfIssuedBelow === undefined) return false;
+  const owner = readOwner(store, id);
+  const isSelfIssued = owner === undefined || (owner.isOfMain && user === ROOT);
+  return isSelfIssued && parseGeneration(id) < (selfIssuedBelow[owner?.name ?? ""] ?? 0);
 }
 
 /**

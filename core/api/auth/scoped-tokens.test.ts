@@ -10,7 +10,8 @@ import { attenuate, readToken } from "../../tokens/scoped-token.ts";
 import { MemberStore } from "../member-store.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { v2Routes } from "../v2/routes.ts";
-import { expiryIn, revokeToken } from "./revoked-tokens.ts";
+import { revokeToken } from "./revoked-tokens.ts";
+import { expiryIn } from "./token-id.ts";
 import { TokenIssuer } from "./token-issuer.ts";
 import { instantScheduler } from "../../../testing/instant-scheduler.ts";
 

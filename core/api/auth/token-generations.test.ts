@@ -4,13 +4,14 @@ import { localAuthenticator } from "../../../test/helpers/local-authenticator.ts
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
 import { ascii } from "../../bytes/bytes.ts";
-import { TOKEN_CHARS_MAX } from "../../tokens/scoped-token.ts";
+import { TOKEN_CHARS_MAX, readToken } from "../../tokens/scoped-token.ts";
 import { createApp } from "../app/create-app.ts";
 import type { V1Services } from "../v1/framework/services.ts";
 import { reportApps } from "../v1/history/incident-apps.ts";
 import { v1Routes } from "../v1/routes.ts";
 import { APP_OWNER_ROLE } from "./app-namespace.ts";
 import { mergeGenerations } from "./token-generations.ts";
+import { expiryIn } from "./token-id.ts";
 
 const HOUR = 3_600_000;
 const REQUEST = { allow: ["kv:*:read"], ttl: "10d" };
@@ -102,7 +103,7 @@ test("a replaced token that is revoked with its administrator's is reported duri
   const replaced = await issue({ user: "app" }, "bob");
   await issue({ user: "app", overlap: "2h" });
   expect(await reported()).toBeUndefined();
-  await post("tokens/revoke", { user: "bob" });
+  await post("tokens/revoke", { user: "bob", force: true });
   for (let round = 0; round < 2; round++) {
     expect(await reported()).toEqual([{ replaced: true, unused: true }]);
     expect(await statuses(replaced)).toEqual([401]);
@@ -116,9 +117,50 @@ test("each service that loses its token with an administrator's is reported on i
   for (const user of SERVICES) await issue({ user });
   const ofOrders = await issue({ user: "app.orders" }, "bob");
   await issue({ user: "app.mail" }, "bob");
-  await post("tokens/revoke", { user: "bob" });
+  expect(await (await post("tokens/revoke", { user: "bob" })).text()).toContain("would stop the service mail, the service orders:");
+  await post("tokens/revoke", { user: "bob", force: true });
   expect(await statuses(ofOrders)).toEqual([401]);
   expect((await reportApps(services, { user: "root" })).revokedApps).toEqual([{ service: "mail", unused: true }, { service: "orders" }]);
+});
+
+test.each([
+  ["has expired", undefined, 240],
+  ["was replaced, and the overlap has ended", "2h", 2],
+])("an app does not depend on an administrator whose token %s", async (_, overlap, hours) => {
+  await issue({ user: "app" }, "bob");
+  if (overlap !== undefined) await issue({ user: "app", overlap });
+  member.advance(hours * HOUR - 1_000);
+  expect((await post("tokens/revoke", { user: "bob" })).status).toBe(409);
+  member.advance(1_000);
+  expect((await post("tokens/revoke", { user: "bob" })).status).toBe(204);
+});
+
+test("a mistyped ID is not reported as revoked", async () => {
+  const token = await issue({ user: "app", overlap: "1h" });
+  const id = readToken(token).root.jti;
+  const status = async (typed: string): Promise<number> => (await post("tokens/revoke", { id: typed })).status;
+  for (let at = 0; at < id.length; at++) {
+    const [head, char, tail] = [id.slice(0, at), id[at]!, id.slice(at + 1)];
+    const typos = [head + (char === "1" ? "2" : "1") + tail, head + tail.slice(0, 1) + char + tail.slice(1)];
+    for (const typo of typos.filter((one) => one !== id)) expect(await status(typo), typo).toBe(400);
+  }
+  expect(await statuses(token)).toEqual([200]);
+  expect([await status(id), await statuses(token)]).toEqual([204, [401]]);
+  expect(expiryIn("3f9c2a7be1d04c55-tp1vcy"), "an ID without check digits").toBe(Number.parseInt("tp1vcy", 36));
+});
+
+test("a token is not issued to a password that changes in the meantime", async () => {
+  await issue({});
+  vi.spyOn(member, "readBarrier").mockImplementationOnce(async () => {
+    await member.propose({ kind: "auth", change: { op: "userPassword", name: "bob", hash: "plain:new" } });
+  });
+  expect((await post("tokens", REQUEST, "bob")).status).toBe(401);
+});
+
+test("merging keeps what the password changes of both stores have ended", () => {
+  const withEnds = (current: number, selfIssuedBelow: object) => ascii(JSON.stringify({ current, selfIssuedBelow }));
+  const merged = mergeGenerations(withEnds(5, { "": 5, a: 2 }), withEnds(9, { "": 3, b: 9 }));
+  expect(JSON.parse(merged)).toMatchObject({ current: 9, selfIssuedBelow: { "": 5, a: 2, b: 9 } });
 });
 
 test("merging keeps the revocations and rotations of both stores, in any order and when repeated", () => {

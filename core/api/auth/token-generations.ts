@@ -24,6 +24,11 @@ export interface Generations {
   readonly revokedBelow: number;
   /** Tokens of lower generations expire at these times. Their jobs keep running. `ownerTags` are those that the rotation has replaced. */
   readonly deadlines: readonly { readonly below: number; readonly atMs: number; readonly ownerTags?: readonly string[] }[];
+  /**
+   * Tokens of lower generations that a user has made for themselves have ended with a new password. Their jobs keep running. The key is
+   * empty for this user, and otherwise the administrator of the default store who has acted as this user.
+   */
+  readonly selfIssuedBelow?: Readonly<Record<string, number>> | undefined;
   /** The earliest expiry among the current tokens that an administrator has issued for the user. Any of them may be in use. */
   readonly expiresAtMs?: number;
   /** The latest expiry among them, without temporary ones; 0 if there are only such. Releases before 0.9 omit it. */
@@ -75,23 +80,32 @@ export function revokeGenerations({ current }: Generations, nowMs: number): Gene
   return { current: next, revokedBelow: next, deadlines: [] };
 }
 
+/** Ends the tokens that one maker has issued so far. @param maker a key of `selfIssuedBelow` */
+export function endSelfIssued(before: Generations, maker: string, nowMs: number): Generations {
+  const current = nextGeneration(before.current, nowMs);
+  return { ...before, current, selfIssuedBelow: { ...before.selfIssuedBelow, [maker]: current } };
+}
+
 /** Lets all tokens issued so far expire after the overlap, unless an earlier rotation ends them sooner. */
 export function rotateGenerations(before: Generations, nowMs: number, overlapMs: number): Generations {
-  const { current, revokedBelow, deadlines, ownerTags = [] } = before;
+  const { current, revokedBelow, deadlines, selfIssuedBelow, ownerTags = [] } = before;
   // The last deadline that has passed covers all before it.
   const passed = deadlines.findLastIndex(({ atMs }) => atMs <= nowMs);
   const added = { below: nextGeneration(current, nowMs), atMs: Math.floor(nowMs + overlapMs), ...(ownerTags.length > 0 && { ownerTags }) };
-  return { current: added.below, revokedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
+  return { current: added.below, revokedBelow, selfIssuedBelow, deadlines: [...deadlines.slice(Math.max(0, passed)), added] };
 }
 
 /** Combines the stored values of two stores, so that each token ends as soon as either of them ends it. */
 export function mergeGenerations(existing: Bytes, added: Bytes): Bytes {
   const [a, b] = [parse(existing), parse(added)];
   const deadlines = new Map([...a.deadlines, ...b.deadlines].map((one) => [`${one.below} ${one.atMs}`, one]));
+  // Of two entries with the same key, the last one counts.
+  const ends = [a, b].flatMap((one) => Object.entries(one.selfIssuedBelow ?? {})).toSorted(([, one], [, other]) => one - other);
   const merged: Generations = {
     ...(a.current > b.current ? a : b),
     revokedBelow: Math.max(a.revokedBelow, b.revokedBelow),
     deadlines: [...deadlines.values()].toSorted((one, other) => one.below - other.below),
+    ...(ends.length > 0 && { selfIssuedBelow: Object.fromEntries(ends) }),
   };
   return utf8Encode(JSON.stringify(merged));
 }

@@ -4,7 +4,7 @@
  */
 import { fromUint8Array } from "../../bytes/bytes.ts";
 import { hexOf } from "../../bytes/digest.ts";
-import { errBadField, errUserEmpty } from "../../errors.ts";
+import { errAuthOldRevision, errBadField, errInvalidAuthToken, errUserEmpty } from "../../errors.ts";
 import { must } from "../../invariant.ts";
 import type { Member } from "../../replica/member.ts";
 import { parseNewEntry } from "../../tokens/entry.ts";
@@ -21,8 +21,9 @@ import {
 import type { Authenticator } from "./authenticator.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { checkAccepted, checkAct, checkHeld, checkTtl } from "./token-checks.ts";
-import { type TokenRef, tokenId } from "./revoked-tokens.ts";
+import type { TokenRef } from "./revoked-tokens.ts";
 import { readGenerations } from "./token-generations.ts";
+import { tokenId } from "./token-id.ts";
 
 export interface TokenIssuerOptions {
   readonly member: Member;
@@ -107,6 +108,9 @@ export class TokenIssuer {
       exp,
       register === undefined ? readGenerations(member.store, user).current : await register(exp * 1000, tag),
     );
+    // A new password would not end this token, if its generation has begun since the login was checked.
+    if (caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
+    if ((caller.revision ?? Infinity) < member.store.auth.revision) throw errAuthOldRevision();
     const whole = await mint(jti);
     const token = identity?.allow === undefined ? whole : await attenuate(whole, { allow: identity.allow });
     return { id: jti, token, expiresAtMs: exp * 1000 };

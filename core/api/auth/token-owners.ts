@@ -19,8 +19,11 @@ export const tagOf = (id: string): string => id.slice(0, TAG_CHARS);
 const recordName = (id: string): string => `:owner:${tagOf(id)}`;
 const readRecord = (store: StoreView, id: string): Generations => readGenerations(store, recordName(id));
 
+/** Returns who obtained the token with this ID; undefined if that was its own user. */
+export const readOwner = (store: StoreView, id: string): TokenOwner | undefined => readRecord(store, id).owner;
+
 /** Returns the name of who obtained the token with this ID; undefined if that was its own user. */
-export const readOwnerName = (store: StoreView, id: string): string | undefined => readRecord(store, id).owner?.name;
+export const readOwnerName = (store: StoreView, id: string): string | undefined => readOwner(store, id)?.name;
 
 /** Whether the token with this ID was revoked with all others of its owner. */
 export const isOwnerRevoked = (store: StoreView, id: string): boolean => readRecord(store, id).revokedBelow > 0;
@@ -39,9 +42,15 @@ export async function registerOwner(context: RecipeContext, store: StoreView, ow
 
 /** Revokes the tokens of an owner, and returns whether there were any. @param store must be up to date */
 export async function revokeOwner(context: RecipeContext, store: StoreView, owner: TokenOwner): Promise<boolean> {
+  const tag = await usedTagOf(store, owner);
+  if (tag !== undefined) await updateGenerations(context, recordName(tag), (before) => ({ ...before, revokedBelow: 1 }));
+  return tag !== undefined;
+}
+
+/** The tag of an owner's tokens that are not revoked; undefined if there are none. @param store must be up to date */
+export async function usedTagOf(store: StoreView, owner: TokenOwner): Promise<string | undefined> {
   const { tag, isUsed } = await findTag(store, owner);
-  if (isUsed) await updateGenerations(context, recordName(tag), (before) => ({ ...before, revokedBelow: 1 }));
-  return isUsed;
+  return isUsed ? tag : undefined;
 }
 
 /** Tags are derived from the owner, so that members that issue tokens at the same time choose the same one. */

@@ -6,10 +6,10 @@ import { UNUSED_AFTER_MS, findReplacedTokens, findTokenProblems, worstOfEachUser
 import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { hasOtherAppToken, hasRefusedAppToken, hasRevokedReplacedToken, refusedName } from "../../auth/revoked-token-use.ts";
-import { hasRevokedAppToken } from "../../auth/token-owners.ts";
+import { hasRevokedAppToken, isOwnerRevoked } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
-import { hasJobOfRevokedOwner } from "../jobs/revoked-owner-jobs.ts";
 import type { PeerFacts } from "../jobs/service-problems.ts";
+import { hasJobOfToken } from "../jobs/token-jobs.ts";
 
 export const rotatedAppOut = z.object({
   name: z.string().optional().describe("Missing on Workers, where a report covers only its own namespace."),
@@ -84,7 +84,7 @@ export function tokenProblemsOf({ member, namespace, wallMs }: V1Services, peers
 /** An entry for the app and for each service that has lost a token, or one for jobs that have stopped although no such token is in use. */
 async function revocationsIn(app: V1Services, facts: PeerFacts, problems: readonly TokenProblem[]): Promise<RevokedApp[]> {
   const { namespace: name, member } = app;
-  const hasStoppedJobs = await hasJobOfRevokedOwner(app);
+  const hasStoppedJobs = await hasJobOfToken(app, ({ id }) => isOwnerRevoked(member.store, id));
   // A member that cannot tell may have refused a token.
   const isUnknown = facts.some((one) => one?.refusedApps === undefined);
   const lost = appUsersOf(member.store.auth).flatMap((user): RevokedApp[] => {

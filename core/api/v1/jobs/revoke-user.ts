@@ -2,8 +2,9 @@
 import { QuorateError, isQuorateError } from "../../../errors.ts";
 import { afterWrite } from "../../../recipes/retry.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
-import { revokeGenerations, updateGenerations } from "../../auth/token-generations.ts";
-import { revokeOwner } from "../../auth/token-owners.ts";
+import { appUsersOf } from "../../auth/app-namespace.ts";
+import { endSelfIssued, revokeGenerations, updateGenerations } from "../../auth/token-generations.ts";
+import { revokeOwner, usedTagOf } from "../../auth/token-owners.ts";
 import type { V1Services } from "../framework/services.ts";
 import { updateAuthors } from "./author-job.ts";
 import { contextAs } from "./job-context.ts";
@@ -17,31 +18,64 @@ export interface UserRevocation {
   readonly includesMainUser?: boolean;
 }
 
+interface StoreOfUser {
+  readonly target: V1Services;
+  /** Whether the user belongs to the default store, and this is a namespace. */
+  readonly isOfMain: boolean;
+}
+
 /**
  * Revokes in as many stores as possible. The member must be up to date.
  * @returns whether the user had obtained tokens for others
  * @throws QuorateError with the names of the stores that have failed
  */
 export async function revokeUserTokens(services: V1Services, name: string, revocation: UserRevocation): Promise<boolean> {
-  const failures: { readonly place: string; readonly error: QuorateError }[] = [];
   let wasOwner = false;
-  const revokeIn = async (target: V1Services, isOfMain: boolean): Promise<void> => {
+  await endInEach(storesOfUser(services, revocation), name, async ({ target, isOfMain }) => {
     const context = contextAs(target, ROOT);
     const includesOwn = revocation.includesOwn && !isOfMain;
-    try {
-      if (includesOwn) await updateGenerations(context, name, (before) => revokeGenerations(before, target.wallMs()));
-      const isOwner = await revokeOwner(context, target.member.store, { name, isOfMain });
-      wasOwner ||= isOwner;
-      if (includesOwn || isOwner) await afterWrite(() => stopRevokedJobs(target));
-    } catch (error) {
-      if (!isQuorateError(error)) throw error;
-      failures.push({ place: target.namespace ?? "this store", error });
-    }
+    if (includesOwn) await updateGenerations(context, name, (before) => revokeGenerations(before, target.wallMs()));
+    const isOwner = await revokeOwner(context, target.member.store, { name, isOfMain });
+    wasOwner ||= isOwner;
+    if (includesOwn || isOwner) await afterWrite(() => stopRevokedJobs(target));
+  });
+  return wasOwner;
+}
+
+/**
+ * Ends the tokens that a user has made for themselves, also as the root of an app. As in etcd, a store without tokens is not written.
+ * @throws QuorateError with the names of the stores that have failed
+ */
+export function endTokensOfPassword(services: V1Services, name: string): Promise<void> {
+  const endIn = async ({ target, isOfMain }: StoreOfUser): Promise<void> => {
+    const { store } = target.member;
+    // The tokens that releases before 0.5 have issued to apps name no owner, and would count as the user's own.
+    const mayHaveTokens = isOfMain
+      ? (await usedTagOf(store, { name, isOfMain })) !== undefined
+      : store.auth.tokenKey !== null && !appUsersOf(store.auth).includes(name);
+    if (!mayHaveTokens) return;
+    const [user, maker] = isOfMain ? [ROOT, name] : [name, ""];
+    await updateGenerations(contextAs(target, ROOT), user, (before) => endSelfIssued(before, maker, target.wallMs()));
   };
-  await revokeIn(services, false);
-  for (const target of revocation.includesMainUser === true ? [services] : (services.namespaceServices?.() ?? []))
-    await revokeIn(target, true);
-  if (failures.length === 0) return wasOwner;
+  return afterWrite(() => endInEach(storesOfUser(services), name, endIn));
+}
+
+/** The stores in which a user can have obtained tokens. */
+export function storesOfUser(services: V1Services, { includesMainUser }: Pick<UserRevocation, "includesMainUser"> = {}): StoreOfUser[] {
+  const namespaces = includesMainUser === true ? [services] : (services.namespaceServices?.() ?? []);
+  return [{ target: services, isOfMain: false }, ...namespaces.map((target) => ({ target, isOfMain: true }))];
+}
+
+/** Continues after a failure, because stopping would leave more tokens valid. */
+async function endInEach(stores: readonly StoreOfUser[], name: string, endIn: (store: StoreOfUser) => Promise<void>): Promise<void> {
+  const failures: { readonly place: string; readonly error: QuorateError }[] = [];
+  for (const store of stores) {
+    await endIn(store).catch((error: unknown) => {
+      if (!isQuorateError(error)) throw error;
+      failures.push({ place: store.target.namespace ?? "this store", error });
+    });
+  }
+  if (failures.length === 0) return;
   const places = new Set(failures.map(({ place, error }) => `${place} (${error.message})`));
   const { code, reason, details } = failures[0]!.error;
   const message = `tokens of the user ${JSON.stringify(name)} may still be valid in ${[...places].join(", ")}: correct that, and repeat the request`;

@@ -18,14 +18,16 @@ import { checkUser, isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import { admitDerivedRevocation, checkMembersRevokeDerived } from "../../auth/derived-revocations.ts";
 import { TEMPORARY_MS_MAX } from "../../auth/app-token.ts";
-import { type TokenRef, expiryIn, isRevoked, pathOf, prepareRevocationCheck, revokeToken } from "../../auth/revoked-tokens.ts";
+import { type TokenRef, isRevoked, pathOf, prepareRevocationCheck, revokeToken } from "../../auth/revoked-tokens.ts";
 import { scopedTokenIn } from "../../auth/scoped-tokens.ts";
 import { rotateGenerations, updateGenerations } from "../../auth/token-generations.ts";
+import { expiryIn } from "../../auth/token-id.ts";
 import { TokenIssuer } from "../../auth/token-issuer.ts";
 import { isOwnerRevoked, registerOwner } from "../../auth/token-owners.ts";
 import { identifyCaller } from "../framework/callers.ts";
 import { RequestCredentials } from "../framework/request-credentials.ts";
 import type { V1Services } from "../framework/services.ts";
+import { checkNoAppDependsOn } from "../jobs/dependent-apps.ts";
 import { contextAs } from "../jobs/job-context.ts";
 import { revokeUserTokens, stopRevokedJobs } from "../jobs/revoke-user.ts";
 import { durationField } from "../framework/fields.ts";
@@ -156,11 +158,12 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
       .describe(
         "Instead of one token, revoke all that this user has or has obtained for others. In the default store, this includes its namespaces. Requires the role `root`.",
       ),
+    force: z.boolean().optional().describe("With `user`: revoke even if an app runs on one of these tokens. Otherwise that returns 409."),
   }),
   replies: { 204: { description: "The token is invalid." } },
   handle: async (call) => {
     const { member, services } = call;
-    const { token, id, user: owner } = call.body;
+    const { token, id, user: owner, force = false } = call.body;
     const caller = await identifyCaller(call);
     const { store } = services.member;
     const isOwnToken = token !== undefined && token === scopedTokenIn(new RequestCredentials(call.request));
@@ -174,6 +177,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
       const exists = store.auth.user(owner) !== undefined;
       const record = { operation: "tokenRevokeUser", subject: owner } as const;
       const revocation = { includesOwn: exists, includesMainUser: caller.mainUser !== undefined };
+      if (!force) await checkNoAppDependsOn(services, owner, revocation);
       const wasOwner = await afterWrite(() => revokeUserTokens(services, owner, revocation)).catch((error: unknown) => {
         // Some stores may have revoked them.
         const failed = { ...record, error: isQuorateError(error) ? error.reason : "internal" };
@@ -184,6 +188,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
       member.audit?.record(record);
       return empty(204);
     }
+    if (force) throw errBadField("force", "force: requires user");
     if ((token === undefined) === (id === undefined)) throw errBadField("token", "token: send either the token or its id, but not both");
     if (id !== undefined) checkAdmin(services.member, caller);
     const revoked = token === undefined ? { id: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).identify(token);

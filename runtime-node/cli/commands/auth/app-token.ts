@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { APP_USER } from "../../../../core/api/auth/app-namespace.ts";
 import { TOKEN_WARNING_MS } from "../../../../core/api/auth/app-token-expiry.ts";
-import { parseGeneration } from "../../../../core/api/auth/revoked-tokens.ts";
+import { parseGeneration } from "../../../../core/api/auth/token-id.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { readToken } from "../../../../core/tokens/scoped-token.ts";
 import { Cluster } from "../../connection/cluster.ts";

@@ -9,7 +9,7 @@ import { durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
-import { warnOfRevokedApps } from "./revoked-apps.ts";
+import { warnOfStoppedJobs } from "./stopped-jobs.ts";
 
 interface TokenFlags {
   readonly allow?: readonly string[];
@@ -64,19 +64,21 @@ function revoke(): Command {
     "the token, or its ID, which `token create --write-out json` prints",
   );
   command.option("--all", "revoke all tokens of the cluster");
-  command.option("--all-of <USER>", "revoke all tokens that a user has or has issued, including those of apps");
+  command.option("--all-of <USER>", "revoke all tokens that a user has or has issued");
+  command.option("--force", "with --all-of: revoke them even if that stops an app");
   command.withNotes(`
 Each namespace has its own tokens. With the endpoint of the default store, the command covers all namespaces, and fails with the names of
 those that refuse it. With the endpoint of a namespace, it covers only that one.`);
-  return onCluster<{ readonly all?: boolean; readonly allOf?: string }>(
+  return onCluster<{ readonly all?: boolean; readonly allOf?: string; readonly force?: boolean }>(
     command,
-    async ({ cluster, print }, [token], { all = false, allOf }) => {
+    async ({ cluster, print }, [token], { all = false, allOf, force }) => {
       if (allOf !== undefined) {
         if (token !== undefined || all) throw new CommandError("--all-of cannot be combined with a token or --all", EXIT.usage);
-        await cluster.v1("POST", REVOKE, { user: allOf });
+        await cluster.v1("POST", REVOKE, { user: allOf, force });
         print.write("All tokens of the user revoked\n");
-        return warnOfRevokedApps(cluster);
+        return warnOfStoppedJobs(cluster);
       }
+      if (force === true) throw new CommandError("--force needs --all-of", EXIT.usage);
       if ((token === undefined) !== all) throw new CommandError("name either the token or --all", EXIT.usage);
       if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));
       else if (isScopedToken(token)) await revokeAtIssuer(cluster, token);

@@ -11,8 +11,8 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { headerFields } from "../../connection/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
 import { promptPasswords, readPassword } from "./password.ts";
-import { warnOfRevokedApps } from "./revoked-apps.ts";
 import { type RoleReply, roleLines } from "./role.ts";
+import { warnOfStoppedJobs } from "./stopped-jobs.ts";
 
 interface Reply {
   readonly header?: Header;
@@ -126,17 +126,22 @@ function list(): Command {
 
 function remove(): Command {
   const command = newCommand("delete", "delete a user").argument("<name>", USER);
+  command.option("--force", "delete the user even if that stops an app");
   command.withNotes(`
-This revokes all tokens that the user has or has issued, including those of apps. To keep such an app running, first have another
-administrator run \`quorate app rotate\`, deploy the new token, and sync the app's jobs with it.`);
-  return onCluster(command, async ({ cluster, print }, [name]) => {
-    print.show(changed(await cluster.call<Reply>("auth/user/delete", { name }), `User ${name} deleted`));
-    await warnOfRevokedApps(cluster);
+This revokes all tokens that the user has or has issued. If an app or its jobs run on one of them, the command changes nothing, and names
+the app.`);
+  return onCluster<{ force?: boolean }>(command, async ({ cluster, print }, [name], { force = false }) => {
+    const headers = force ? { "quorate-force": "true" } : {};
+    print.show(changed(await cluster.call<Reply>("auth/user/delete", { name }, { headers }), `User ${name} deleted`));
+    await warnOfStoppedJobs(cluster);
   });
 }
 
 function passwd(): Command {
-  const command = newCommand("passwd", "change the password of a user").argument("<name>", USER);
+  const command = newCommand("passwd", "change the password of a user, and end the tokens that the user has made for themselves").argument(
+    "<name>",
+    USER,
+  );
   command.option("--interactive", "prompt for the password", true).option("--no-interactive", "read the password from standard input");
   return onCluster<PasswordFlags>(command, async ({ cluster, print }, [name], { interactive }) => {
     const password = await newPassword(name!, interactive !== false);

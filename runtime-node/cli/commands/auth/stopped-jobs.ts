@@ -1,5 +1,5 @@
-/** Tells who has ended the tokens of a user which apps need a new one, and which jobs have stopped. */
-import { type Incident, jobLines, revokedAppLines } from "../../../../client/diagnosis/incident.ts";
+/** Tells who has ended the tokens of a user which jobs of the store have stopped. */
+import { type Incident, jobLines } from "../../../../client/diagnosis/incident.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { printError } from "../../../visible-text.ts";
 import type { Cluster } from "../../connection/cluster.ts";
@@ -9,16 +9,14 @@ import { servesAdmin } from "../../connection/namespaces.ts";
 const LOST_AUTHOR = /: declare it again\b/;
 
 /** The change has been made, so a check that fails, as it does after deleting oneself, does not fail the command. */
-export async function warnOfRevokedApps(cluster: Cluster): Promise<void> {
+export async function warnOfStoppedJobs(cluster: Cluster): Promise<void> {
   if (!(await servesAdmin(cluster))) return;
   try {
     const report = await cluster.v1<Incident>("GET", "/v1/incident");
     const stopped = jobLines(report).filter(({ found }) => LOST_AUTHOR.test(found));
-    // A token that was revoked a moment ago has had no time to be refused.
-    const revokedApps = (report.revokedApps ?? []).map((app) => ({ ...app, unused: false }));
-    for (const { what, found } of [...revokedAppLines({ revokedApps }), ...stopped]) printError(`Warning: ${what}: ${found}`);
+    for (const { what, found } of stopped) printError(`Warning: ${what}: ${found}`);
   } catch (error) {
     if (!isQuorateError(error)) throw error;
-    printError(`Warning: could not check whether an app has lost its token (${error.message}). Run quorate doctor as an administrator`);
+    printError(`Warning: could not check whether jobs have stopped (${error.message}). Run quorate doctor as an administrator`);
   }
 }

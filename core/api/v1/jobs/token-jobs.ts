@@ -1,16 +1,15 @@
-/** Finds jobs that have stopped because an administrator's tokens were revoked. They outlive the token that declared them, and its rotation. */
+/** Finds jobs by the token that declared them. They outlive that token, and its rotation. */
 import { SUBSCRIPTIONS } from "../../../recipes/push/subscription.ts";
 import { SECRETS, queueOfSecrets, targetKey } from "../../../recipes/push/target-keys.ts";
 import { objectIn } from "../../../recipes/stored.ts";
 import { SCHEDULES } from "../../auth/schedule-author.ts";
-import { isOwnerRevoked } from "../../auth/token-owners.ts";
 import { readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 
 const PAGE_KEYS = 200;
 
-/** Whether a target, a schedule or a subscription was declared with a token that was revoked with all others of its owner. */
-export async function hasJobOfRevokedOwner(services: V1Services): Promise<boolean> {
+/** Whether a target, a schedule or a subscription was declared with a matching token. */
+export async function hasJobOfToken(services: V1Services, matches: (token: { id: string; revoked: boolean }) => boolean): Promise<boolean> {
   const { store } = services.member;
   if (store.auth.tokenKey === null) return false;
   for (const list of [SECRETS, SCHEDULES, SUBSCRIPTIONS]) {
@@ -18,8 +17,8 @@ export async function hasJobOfRevokedOwner(services: V1Services): Promise<boolea
       for (const { key } of kvs) {
         const queue = list === SECRETS ? queueOfSecrets(key) : undefined;
         const kv = readKey(store, queue === undefined ? key : targetKey(queue));
-        const token = (kv && objectIn(kv.value)?.["token"]) as { readonly id?: unknown } | null | undefined;
-        if (typeof token?.id === "string" && isOwnerRevoked(store, token.id)) return true;
+        const token = (kv && objectIn(kv.value)?.["token"]) as { readonly id?: unknown; readonly revoked?: unknown } | null | undefined;
+        if (typeof token?.id === "string" && matches({ id: token.id, revoked: token.revoked === true })) return true;
       }
     }
   }
