@@ -14,7 +14,7 @@ export interface TestEnv {
 /** Replaces the variables of an app. */
 export interface TestTarget {
   readonly connection: Pick<ConnectOptions, "url" | "fetch" | "platform">;
-  readonly signingSecret: string;
+  readonly signingSecret?: string;
 }
 
 const TEST_ENV = /* @__PURE__ */ Symbol.for("quorate.testEnv");

@@ -15,7 +15,7 @@ import { utf8Decode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";
 import type { AuthChange } from "../core/store/auth/auth-change.ts";
 import type { LeaseId } from "../core/store/command.ts";
-import { redirectEnv } from "./env-target.ts";
+import { blockEnv, redirectEnv, unblockEnv } from "./env-target.ts";
 import { MemoryMember, STARTED_AT, storeOptions, randomBytes } from "./memory-member.ts";
 import { runWithRealIo } from "./real-time.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
@@ -46,7 +46,7 @@ export interface TestClient {
 
 /** Options of `TestStore.start`. */
 export interface TestStoreOptions {
-  /** Whether every client of `fromEnv`, and every set of jobs, uses this store instead of the variables. Default false. */
+  /** Whether every client of `fromEnv`, and every set of jobs, uses this store. Default false: their calls fail while the store runs. */
   readonly fromEnv?: boolean;
   /** Where the clock starts, in ms since 1970. Default: `Date.now()` with `fromEnv`, otherwise 1 January 2026. */
   readonly now?: number;
@@ -133,6 +133,7 @@ export class TestStore implements AsyncDisposable {
     const store = new TestStore(time, await MemoryMember.start(time, seed, undefined, now), { ...options, now });
     try {
       if (fromEnv) store.#releaseEnv = redirectEnv({ url: URL_OF_TESTS, fetch: store.network.fetch, platform: store.#newPlatform("env") });
+      else blockEnv(store);
     } catch (error) {
       await store[Symbol.asyncDispose]();
       throw error;
@@ -256,6 +257,7 @@ export class TestStore implements AsyncDisposable {
       await this.#outbound.running.finishWithin(STOP_MS);
       this.#releaseEnv();
     }
+    unblockEnv(this);
     this.#jobs.stop();
     await this.#member.close();
     this.time.close();

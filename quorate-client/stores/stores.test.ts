@@ -121,10 +121,8 @@ describe("unstorage", () => {
   test("has a default export for Nitro, which reads the environment on first use", async () => {
     expect(() => nitroDriver({} as never)).toThrow("base: must be");
     const storage = createStorage().mount("cache", nitroDriver({ base: "nitro/", ttl: 60 }));
-    onTestFinished(() => void vi.unstubAllEnvs().unstubAllGlobals());
     await store[Symbol.asyncDispose]();
-    store = await TestStore.start();
-    vi.stubEnv("QUORATE_URL", "http://127.0.0.1").stubGlobal("fetch", store.client().network.fetch);
+    store = await TestStore.start({ fromEnv: true });
     await store.run(storage.setItem("cache:a", "1"));
     await store.advance(50_000);
     expect(store.keys()).toEqual({ "nitro/a": "1" });

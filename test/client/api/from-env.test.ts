@@ -56,6 +56,21 @@ describe("without an address", () => {
   });
 });
 
+// Before the first store with `fromEnv`, after which the variables are never used again.
+test("fromEnv and jobs reach no store while any test store without the option runs", async () => {
+  const jobs = defineJobs({ mail: job({}, () => {}) });
+  const first = await TestStore.start();
+  {
+    await using _second = await TestStore.start();
+    await first[Symbol.asyncDispose]();
+    for (const call of [() => withAddress.kv.put("a", "1"), () => fromEnv().kv.delete("a"), () => jobs.mail.enqueue()])
+      await expect(call()).rejects.toThrow("TestStore.start({ fromEnv: true })");
+  }
+  const fetch = vi.fn(() => Promise.resolve(new Response("", { status: 403 })));
+  await expect(fromEnv(undefined, { fetch }).kv.get("a")).rejects.toThrow("403");
+  expect(fetch).toHaveBeenCalledOnce();
+});
+
 describe("TestStore.start({ fromEnv: true })", () => {
   test("redirects clients that are older than the store, to each store in turn", async () => {
     const api = withoutAddress.services.fetch("api", { fetch: (to) => Promise.resolve(new Response(new URL(to).port)) });
