@@ -25,7 +25,7 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore,
       const onUnknown = (): void => void (isRetry = true);
       const { headers, repeatable } = retriedIfRecognized(host);
       const guarded = { headers: { ...headers, "quorate-guard": guardOf(key, created) }, repeatable, onUnknown };
-      // A release by name keeps a lease that has other holds.
+      // A release by name keeps a lease that has other keys.
       const [, , kind = "", name] = key.split("/");
       const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;
       const sentMs = host.monotonicMs();

@@ -46,7 +46,7 @@ export interface OwnedEntry {
 }
 
 export interface LeaveOptions {
-  /** Keep the lease. Default: it is revoked, unless other holds share it. */
+  /** Keep the lease. Default: it is revoked if this hold was its only key. */
   keepsLease?: boolean;
 }
 
@@ -254,7 +254,7 @@ async function waitIn<More>(
   return { lease: session.id, key, position, ...more! };
 }
 
-/** Releases a hold or leaves the wait queue, given only the lease. Other holds of that lease continue. Idempotent. */
+/** Releases a hold or leaves the wait queue, given only the lease. Other keys of that lease stay. Idempotent. */
 export async function leaveWaitQueue(
   context: RecipeContext,
   queue: WaitQueue,

@@ -125,3 +125,12 @@ test("any call can be lost", async () => {
   );
   expect(expected).toEqual({ mine: [false, false, true], left: [[], []] });
 });
+
+test("closing without a TTL keeps a barrier closed that would have opened by itself", async () => {
+  const first = await close({ ttl: "10s" });
+  const waiter = waiting();
+  expect(await close()).toEqual({ closed: first.closed, before: true, session: null });
+  await lab.run(first.session!.end());
+  await lab.advance(60_000);
+  expect([waiter.passed, await open()]).toEqual([false, true]);
+});

@@ -4,7 +4,7 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { QuorateError } from "../../errors.ts";
-import type { KeyValue, TxnResult } from "../../store/command.ts";
+import { type KeyValue, NO_LEASE, type TxnResult } from "../../store/command.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { follow } from "../follow.ts";
 import { segmentOf } from "../names.ts";
@@ -15,14 +15,13 @@ import type { Session, SessionOptions } from "../session/session.ts";
 import { ownerValue } from "../stored.ts";
 import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
-import { mayRevoke } from "../session/revocation.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { optionalMs } from "../durations.ts";
 
 export interface CloseOptions extends SessionOptions {
   /**
    * Session whose end opens the barrier. With `ttl` or `id` instead, a session is opened and kept alive. With none of them, the barrier
-   * stays closed until it is opened.
+   * stays closed until it is opened, even if it had been closed with a session.
    */
   session?: Session | undefined;
   /** Name of the owner, for the console and other tools. */
@@ -32,7 +31,7 @@ export interface CloseOptions extends SessionOptions {
 export interface Closing {
   /** Revision at which the barrier was closed. It identifies this closing. */
   closed: number;
-  /** Whether another client had already closed the barrier. That closing is left as it is. */
+  /** Whether another client had already closed the barrier. It then gets no new session. */
   before: boolean;
   /** Session whose end opens the barrier; null: none does. */
   session: Session | null;
@@ -46,12 +45,17 @@ export async function closeBarrier(context: RecipeContext, name: string, options
   const value = ownerValue(context, { owner });
   const keyIn = (result: TxnResult): KeyValue => foundAt(result, result.succeeded ? 1 : 0)[0]!;
   if (session === undefined && ttl === undefined && id === undefined) {
-    const request = txnOf([createdAt(key, 0)], [putOp(key, value), read, ...recordOps(context)], [read]);
     const close = async (isAgain: boolean): Promise<Closing> => {
-      const result = await context.store.txn(request, { signal });
-      const kv = keyIn(result);
-      // Without a lease to identify the owner, only an earlier attempt can have written the same value.
-      return { closed: kv.createRevision, before: !result.succeeded && !(isAgain && kv.value === value), session: null };
+      for (let closed = 0; ;) {
+        const request = txnOf([createdAt(key, closed)], [putOp(key, value), read, ...recordOps(context)], [read]);
+        const result = await context.store.txn(request, { signal });
+        if (result.succeeded) return { closed: keyIn(result).createRevision, before: closed > 0, session: null };
+        const [kv] = foundAt(result, 0);
+        // Without a lease to identify the owner, only an earlier attempt can have written the same value.
+        if (kv?.lease === NO_LEASE) return { closed: kv.createRevision, before: !(isAgain && kv.value === value), session: null };
+        // The end of its lease would open the barrier. Writing the key again detaches it, and continues the same closing.
+        closed = kv?.createRevision ?? 0;
+      }
     };
     return withRetries(context, close, { signal });
   }
@@ -62,7 +66,7 @@ export async function closeBarrier(context: RecipeContext, name: string, options
     if (lease === opened.id) return { closed, before: false, session: opened };
     if (ownSession) {
       opened.detach();
-      if (!opened.mayBeShared || (await mayRevoke(context, opened.id, (own) => own === key))) await opened.end();
+      if (!opened.mayBeShared) await opened.end();
     }
     return { closed, before: true, session: null };
   };

@@ -159,7 +159,7 @@ function leadershipOr(context: RecipeContext, found: Queued): Leadership | Candi
   return "entry" in found ? new Leadership(context, found.entry) : found;
 }
 
-/** Resigns or stops campaigning, given only the lease, which is revoked with its last hold. Idempotent. */
+/** Resigns or stops campaigning, given only the lease, which is revoked unless it has other keys. Idempotent. */
 export function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
   return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }

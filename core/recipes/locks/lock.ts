@@ -100,7 +100,7 @@ export async function resumeLock(
   return holdOr(context, await resumeAcquisition(context, waitQueueOf(context, name), lease, options));
 }
 
-/** Releases a lock or leaves its wait queue, given only the lease, which is revoked with its last hold. Idempotent. */
+/** Releases a lock or leaves its wait queue, given only the lease, which is revoked unless it has other keys. Idempotent. */
 export function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
   return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }

@@ -164,7 +164,7 @@ export async function downgradeRw(context: RecipeContext, name: string, lease: L
   }
 }
 
-/** Releases a lock or leaves its wait queue, given only the lease, which is revoked with its last hold. Idempotent. */
+/** Releases a lock or leaves its wait queue, given only the lease, which is revoked unless it has other keys. Idempotent. */
 export function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
   return leaveWaitQueue(context, waitQueueOf(context, name), lease, options);
 }

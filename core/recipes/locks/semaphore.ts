@@ -145,7 +145,7 @@ export async function resumePermits(
   return holdOr(context, wanted, await resumeAcquisition(context, waitQueueOf(context, wanted), lease, options));
 }
 
-/** Releases permits or leaves the wait queue, given only the lease, which is revoked with its last hold. Idempotent. */
+/** Releases permits or leaves the wait queue, given only the lease, which is revoked unless it has other keys. Idempotent. */
 export function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options?: LeaveOptions): Promise<void> {
   return leaveWaitQueue(context, waitQueueOf(context, wantedOf(name, {})), lease, options);
 }

@@ -82,7 +82,7 @@ export interface ReleaseSteps {
 
 /** The result of a transaction that releases a hold if it succeeds. */
 export interface ReleasingResult extends TxnResult, AsOf {
-  /** Whether the store has also revoked the lease, or kept it for other holds. */
+  /** Whether the store has also revoked the lease, or kept it for other keys. */
   readonly isLeaseHandled?: boolean;
 }
 
@@ -394,7 +394,7 @@ function stopRenewing(entry: WaitQueueEntry): void {
   else if (entry.ownSession) entry.session.detach();
 }
 
-/** Revokes the lease of a removed entry, unless it has other holds. */
+/** Revokes the lease of a removed entry, unless it has other keys. */
 async function endLease(context: RecipeContext, session: Session): Promise<void> {
   if (!session.mayBeShared || (await mayRevoke(context, session.id))) await session.end().catch(ignoreForeignKeys);
 }

@@ -8,17 +8,14 @@ import { isUnknown, withRetries } from "../retry.ts";
 import type { Session } from "./session.ts";
 
 /**
- * Whether revoking a lease would free only what the caller has named. Ordinary keys end with the last hold of their lease. If the store
- * cannot list the keys, the lease is left to expire.
+ * Whether revoking a lease would free only what the caller has named. A lease that has none of those keys is not the caller's to end. If
+ * the store cannot list the keys, the lease is left to expire.
  * @param isNamed selects the keys to release. Omitted if they have just been deleted
  */
 export async function mayRevoke(context: RecipeContext, lease: LeaseId, isNamed?: (key: Bytes) => boolean): Promise<boolean> {
   const keys = await withRetries(context, async () => context.store.leaseKeys?.(lease)).catch(ignoreForeignKeys);
   if (keys === undefined) return false;
-  if (isNamed !== undefined && !keys.some(isNamed)) return keys.length === 0;
-  // The locks and elections of etcd's clients can have any prefix.
-  const suffix = `/${BigInt(lease).toString(16)}`;
-  return keys.every((key) => isNamed?.(key) === true || !(key.startsWith("/quorate/") || key.endsWith(suffix)));
+  return isNamed === undefined ? keys.length === 0 : keys.length > 0 && keys.every(isNamed);
 }
 
 /**

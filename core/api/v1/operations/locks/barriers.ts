@@ -30,7 +30,7 @@ const close = operation("PUT", "/v1/barriers/{name}", () => ({
   group: GROUPS.barriers,
   summary: "Closes a barrier, if it is open.",
   description:
-    "Without `ttl` it stays closed until someone opens it. With `ttl` it also opens when the lease in the reply expires; renew the lease to keep it closed.",
+    "Without `ttl` it stays closed until someone opens it, even if it had been closed with one. With `ttl` it also opens when the lease in the reply expires; renew the lease to keep it closed.",
   params: namedParams,
   query: z.object({
     ttl: ttlParam.describe("Time after which it opens, unless its lease is renewed."),
@@ -38,7 +38,7 @@ const close = operation("PUT", "/v1/barriers/{name}", () => ({
     owner: z.string().max(256).optional().describe("Name of the client that closes it."),
   }),
   replies: {
-    200: { description: "The barrier was closed already, and nothing has changed.", schema: barrierOut },
+    200: { description: "The barrier was closed already. `ttl` has no effect then.", schema: barrierOut },
     201: { description: "The barrier is closed.", schema: barrierOut },
   },
   replay: (_, { note: lease, revision }) => json(201, { closed: revision, ...(lease === "" ? {} : { lease }) }),
@@ -166,7 +166,7 @@ const leave = operation("DELETE", "/v1/rendezvous/{name}/{ticket}", () => ({
   }),
   query: z.object({
     wait: waitParam,
-    keep: flagParam.describe("Keep the lease. Default: it is revoked when all have left, unless other holds share it."),
+    keep: flagParam.describe("Keep the lease. Default: it is revoked when all have left, unless it has other keys."),
   }),
   replies: {
     202: {

@@ -240,7 +240,7 @@ export function releaseOperation<Kind extends GroupName>(
     group: GROUPS[kind],
     summary,
     params: leasedParams,
-    query: z.object({ keep: flagParam.describe("Keep the lease. Default: it is revoked, unless other holds share it.") }),
+    query: z.object({ keep: flagParam.describe("Keep the lease. Default: it is revoked if this hold was its only key.") }),
     replies: { 204: { description: "You no longer hold it or wait for it." } },
     replay: () => empty(204),
     handle: async ({ context, params: { name, lease }, query }) => {

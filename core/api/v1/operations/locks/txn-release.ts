@@ -11,7 +11,7 @@ import type { Call } from "../../framework/operation.ts";
 const LOCK_KEY = /^\/quorate\/locks\/[^/]+\/([1-7]?[0-9a-f]{1,15})$/;
 
 /**
- * Runs a transaction that releases the lock of `Quorate-Guard`. As in any release, the lease is revoked unless other holds share it.
+ * Runs a transaction that releases the lock of `Quorate-Guard`. As in any release, the lease is revoked unless it has other keys.
  * @param run commits the transaction under its guard, with `release` at the end of `success`
  * @throws QuorateError badField
  */
@@ -26,11 +26,13 @@ export async function runAndRelease<T extends { readonly succeeded: boolean }>(
   const { hasTxnExtras } = store;
   const isLock = (one: string): boolean => one === key;
   const release = (revocation: readonly Operation[]): Promise<T> => run([deleteOp(oneKey(key)), ...revocation]);
-  const needsLease = usesLease(body.success, lease);
-  const direct = needsLease ? undefined : await releaseOnlyHold(context, lease, isLock, release);
+  if (usesLease(body.success, lease)) {
+    const done = await release([]);
+    return { ...done, released: done.succeeded };
+  }
+  const direct = await releaseOnlyHold(context, lease, isLock, release);
   if (direct !== undefined) return { ...direct.result, released: direct.result.succeeded };
   const revokes = hasTxnExtras && (await mayRevoke(context, lease, isLock));
-  if (revokes && needsLease) throw errBadField("lease", "lease: must not be that of the lock, which this transaction releases");
   const done = await release(revokes ? [extrasOp({ revokes: [lease] })] : []);
   try {
     // During an upgrade, a transaction cannot revoke a lease.
