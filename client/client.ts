@@ -180,7 +180,7 @@ export type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
 export { acknowledge, enqueue, extendMessage, rejectMessage, takeMessages } from "./queues/queue-operations.ts";
 export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 export { type RejectOptions, acknowledgedBy } from "../core/recipes/queues/queue-flight.ts";
-export { type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
+export { type QueueChanges, type QueueSettings, setQueue } from "../core/recipes/queues/queue-settings.ts";
 export { type ConsumeOptions, consumeMessages } from "./queues/queue-consume.ts";
 export type { ListDeadOptions, ListMessagesOptions } from "./queues/queue-messages.ts";
 export type { Drained } from "./queues/queue-drain.ts";

@@ -45,7 +45,7 @@ import {
 import type { EnqueueOptions } from "../../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../../core/recipes/queues/queue-flight.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
-import { type QueueSettings, setQueue } from "../../core/recipes/queues/queue-settings.ts";
+import { type QueueChanges, type QueueSettings, setQueue } from "../../core/recipes/queues/queue-settings.ts";
 import type { DelayedMessage, Peeked, QueueState } from "../../core/recipes/queues/queue-state.ts";
 import { type Message, type TakeMessagesOptions, VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
 import type { Operation, TxnRequest } from "../../core/store/command.ts";
@@ -349,8 +349,8 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     };
   }
 
-  /** Replaces the settings of the queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
-  configure(settings: Partial<QueueSettings>): Promise<QueueSettings> {
+  /** Changes settings of the queue, and keeps the omitted ones. @returns all settings @throws QuorateError `badField` */
+  configure(settings: QueueChanges): Promise<QueueSettings> {
     refuseUnknown("queue.configure", settings, ["maxLength", "maxDeliveries", "fair"]);
     return setQueue(this.#context, this.#name, settings);
   }

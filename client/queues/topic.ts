@@ -86,7 +86,7 @@ export class Topic<T, In = T> {
     return publish(this.#context, this.#name, await this.#codec.encode(value), options);
   }
 
-  /** Sets the retention of the events that are published from now on. Default: one day, and any number. */
+  /** Sets the retention of the events that are published from now on. An omitted field keeps its value. */
   async setRetention(retention: Partial<Retention>): Promise<void> {
     refuseOptions("topic.setRetention", arguments[1]);
     const copy = { ...retention };

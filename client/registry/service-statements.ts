@@ -9,7 +9,7 @@ import { alwaysRetried } from "../wire/request-id.ts";
 
 /** Options of `requireService`. */
 export interface RequireServiceOptions extends CallOptions {
-  /** Fewer usable instances than this are a warning. Default 1. */
+  /** Fewer usable instances than this are a warning. Default: as before, or 1. */
   min?: number | undefined;
 }
 

@@ -1,11 +1,13 @@
 /** Like put-if-changed.ts, for an API request that is recorded with its write. */
 import { type Bytes, ascii } from "../bytes/bytes.ts";
+import { utf8Encode } from "../bytes/utf8.ts";
 import { isReason } from "../errors.ts";
 import type { KeyValue, Operation } from "../store/command.ts";
 import type { CallOptions, RecipeContext } from "./client-port.ts";
 import { putIfChanged } from "./put-if-changed.ts";
 import { deleteOp, isAt, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "./requests.ts";
 import { commit, readKeys } from "./retry.ts";
+import { objectIn } from "./stored.ts";
 
 /** Puts a setting unless the key has it already. @returns the revision of the key's last change, which `declaredAt` finds in the record */
 export async function declareSetting(context: RecipeContext, key: Bytes, value: Bytes, options: CallOptions = {}): Promise<number> {
@@ -20,6 +22,27 @@ export async function declareSetting(context: RecipeContext, key: Bytes, value: 
     if (old?.value !== value) return (await commit(context, txnOf([], [putOp(key, value), ...recordOps(context)]), options)).revision;
     const request = txnOf([modifiedAt(key, old.modRevision)], unchangedOps(context, key, old.modRevision));
     if ((await commit(context, request, options)).succeeded) return old.modRevision;
+  }
+}
+
+/**
+ * Changes a setting of several fields, without undoing what another client changes at the same time.
+ * @param change returns the object to store, given the stored one. That is empty if the key is missing or holds something else
+ * @returns that object, and the revision of the key's last change
+ */
+export async function changeSetting<T extends object>(
+  context: RecipeContext,
+  key: Bytes,
+  change: (stored: Partial<T>) => T,
+): Promise<{ readonly fields: T; readonly revision: number }> {
+  for (;;) {
+    const [old] = (await readKeys(context, readOf(oneKey(key)))).kvs;
+    const fields = change(((old && objectIn(old.value)) ?? {}) as Partial<T>);
+    const value = utf8Encode(JSON.stringify(fields));
+    const isSame = old?.value === value;
+    const writes = isSame ? unchangedOps(context, key, old.modRevision) : [putOp(key, value), ...recordOps(context)];
+    const result = await commit(context, txnOf([modifiedAt(key, old?.modRevision ?? 0)], writes));
+    if (result.succeeded) return { fields, revision: isSame ? old.modRevision : result.revision };
   }
 }
 

@@ -1,9 +1,8 @@
 /** Settings of a queue, in one key beside its messages. */
-import { utf8Encode } from "../../bytes/utf8.ts";
 import { errBadField } from "../../errors.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { RecipeContext } from "../client-port.ts";
-import { declareSetting } from "../declare.ts";
+import { changeSetting } from "../declare.ts";
 import { queueKey, settingsKey } from "./queue-keys.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
@@ -27,23 +26,34 @@ export interface QueueSettings {
 
 const SETTINGS: QueueSettings = { maxLength: null, maxDeliveries: DELIVERIES_MAX, fair: "strict" };
 
-/** Replaces the settings of a queue. Omitted ones are reset to their defaults. @throws QuorateError `badField` */
-export async function setQueue(context: RecipeContext, name: string, settings: Partial<QueueSettings>): Promise<QueueSettings> {
-  const whole = await withDefaults(context, name, settings);
-  const { maxLength, maxDeliveries } = whole;
-  if (maxLength !== null && !(Number.isSafeInteger(maxLength) && maxLength >= 1))
-    throw errBadField("maxLength", "maxLength: must be above 0");
-  if (!(Number.isSafeInteger(maxDeliveries) && maxDeliveries >= 1)) throw errBadField("maxDeliveries", "maxDeliveries: must be above 0");
-  // The default of `maxDeliveries` is not stored, because it depends on the target.
-  const value = utf8Encode(JSON.stringify({ ...whole, maxDeliveries: settings.maxDeliveries }));
-  await declareSetting(context, settingsKey(name), value);
-  return whole;
+/** Changes to the settings of a queue. An omitted one keeps its value. */
+export interface QueueChanges extends Partial<Omit<QueueSettings, "maxDeliveries">> {
+  /** Deliveries without an acknowledgement until a message is dead. null: 10, or what the push target allows. */
+  maxDeliveries?: number | null;
 }
 
-/** Fills in omitted settings. */
-export async function withDefaults(context: RecipeContext, name: string, settings: Partial<QueueSettings>): Promise<QueueSettings> {
-  const [target] = "maxDeliveries" in settings ? [] : foundAt(await commit(context, txnOf([], [targetOp(name)])), 0);
-  return { ...settingsIn(undefined, target), ...settings };
+/** The default of `maxDeliveries` is not stored, because it depends on the target. */
+type StoredSettings = Omit<QueueSettings, "maxDeliveries"> & { maxDeliveries: number | undefined };
+
+/** Changes settings of a queue, and keeps the omitted ones. @returns all settings @throws QuorateError `badField` */
+export async function setQueue(context: RecipeContext, name: string, changes: QueueChanges): Promise<QueueSettings> {
+  const { maxLength, maxDeliveries, fair } = changes;
+  for (const [field, value] of Object.entries({ maxLength, maxDeliveries })) {
+    if (value !== undefined && value !== null && !(Number.isSafeInteger(value) && value >= 1))
+      throw errBadField(field, `${field}: must be above 0`);
+  }
+  const { fields } = await changeSetting<StoredSettings>(context, settingsKey(name), (stored) => ({
+    maxLength: maxLength === undefined ? (stored.maxLength ?? null) : maxLength,
+    maxDeliveries: maxDeliveries === undefined ? stored.maxDeliveries : (maxDeliveries ?? undefined),
+    fair: fair ?? stored.fair ?? SETTINGS.fair,
+  }));
+  return { ...fields, maxDeliveries: fields.maxDeliveries ?? (await readSettings(context, name)).maxDeliveries };
+}
+
+/** Reads the settings of a queue, with their defaults. */
+export async function readSettings(context: RecipeContext, name: string): Promise<QueueSettings> {
+  const found = await commit(context, txnOf([], [settingsOp(name), targetOp(name)]));
+  return settingsIn(foundAt(found, 0)[0], foundAt(found, 1)[0]);
 }
 
 /** The operation that reads the settings. */

@@ -8,18 +8,17 @@
  *     /quorate/topics/<name>/retention        how long and how many events are kept
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { utf8Encode } from "../../bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, isReason } from "../../errors.ts";
 import type { KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { declareSetting } from "../declare.ts";
+import { changeSetting } from "../declare.ts";
 import { deduplicate } from "../dedup.ts";
 import { type LastSeen, remember } from "../last-seen.ts";
 import { nameOfSegment, prefixOf, rev20, revisionAt, segmentOf } from "../names.ts";
 import { putOwnAt } from "../put-at.ts";
 import { commit, hasLostRevision, readKeys, withRetries } from "../retry.ts";
 import { firstResponse, untilReachable } from "../unlimited-wait.ts";
-import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
+import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { SLOWEST, type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
@@ -127,25 +126,28 @@ function retentionIn(kv: KeyValue | undefined): Retention {
   return stored;
 }
 
-/** Sets how long and how many events are kept. It applies to events published from now on. @throws QuorateError `badField` */
-export async function setRetention(context: RecipeContext, name: string, retention: Partial<Retention>): Promise<AsOf> {
-  const { maxAgeMs = AGE_DEFAULT_MS, maxCount = null, ...others } = retention;
-  const [unknown] = Object.keys(others);
-  // With a default in the place of a misspelled option, events could be deleted too early.
-  if (unknown !== undefined && retention.maxAgeMs === undefined) {
-    throw errBadField(unknown, `${unknown}: the options of setRetention are maxAgeMs and maxCount`);
-  }
-  refuseUnknown("setRetention", others, []);
-  if (!(maxAgeMs >= MINUTE_MS && maxAgeMs <= AGE_MS_MAX)) throw errBadField("maxAge", "maxAge: must be from 1m to 366d");
-  if (maxCount !== null && !(Number.isSafeInteger(maxCount) && maxCount >= 1)) {
+/**
+ * Sets how long and how many events are kept. It applies to events published from now on. An omitted field keeps its value.
+ * @throws QuorateError `badField`
+ */
+export async function setRetention(
+  context: RecipeContext,
+  name: string,
+  retention: Partial<Retention>,
+): Promise<AsOf & { retention: Retention }> {
+  refuseUnknown("setRetention", retention, ["maxAgeMs", "maxCount"]);
+  const { maxAgeMs, maxCount } = retention;
+  if (maxAgeMs !== undefined && !(maxAgeMs >= MINUTE_MS && maxAgeMs <= AGE_MS_MAX))
+    throw errBadField("maxAge", "maxAge: must be from 1m to 366d");
+  if (maxCount !== undefined && maxCount !== null && !(Number.isSafeInteger(maxCount) && maxCount >= 1))
     throw errBadField("maxCount", "maxCount: must be a whole number above 0");
-  }
-  const value = utf8Encode(JSON.stringify({ maxAgeMs: Math.round(maxAgeMs), maxCount }));
-  const key = retentionKey(name);
   lastSeen.get(context.host)?.delete(eventsOf(name));
   // Declaring it again must not look like a change to readers: see `mayHaveGap`.
-  if (context.recorder !== undefined) return { revision: await declareSetting(context, key, value) };
-  return commit(context, txnOf([{ ...oneKey(key), target: "value", operator: "equal", value }], [], [putOp(key, value)]));
+  const { fields, revision } = await changeSetting<Retention>(context, retentionKey(name), (stored) => ({
+    maxAgeMs: Math.round(maxAgeMs ?? stored.maxAgeMs ?? AGE_DEFAULT_MS),
+    maxCount: maxCount === undefined ? (stored.maxCount ?? null) : maxCount,
+  }));
+  return { retention: fields, revision };
 }
 
 /** Events that were read from a topic with one request. */

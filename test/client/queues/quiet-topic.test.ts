@@ -81,7 +81,7 @@ describe.each([
     await receiveAfter(1);
     await store.run(topic.setRetention({ maxAgeMs: 60_000 }));
     await publish("lost");
-    await store.run(topic.setRetention({}));
+    await store.run(topic.setRetention({ maxAgeMs: 24 * HOUR_MS }));
     expect(await receiveAfter(1)).toEqual(["reset"]);
   });
 

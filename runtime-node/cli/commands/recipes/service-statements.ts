@@ -11,7 +11,7 @@ import { readRecords, removeExpired, removedText } from "./service-expired.ts";
 
 const NOTES = `
 A required service is down when it has had no usable instance for 20 seconds, even if nobody asks the store for it, as behind a proxy, or it
-has never started. The store keeps this until you pass --off. Repeating the command replaces --min. "quorate service remove" suspends it
+has never started. The store keeps this until you pass --off. A new --min replaces the earlier one. "quorate service remove" suspends it
 until an instance registers again. This needs the grant services:NAME:register.`;
 
 const UPGRADE = "this server cannot require or retire services. Upgrade all members to Quorate 0.10 first";
@@ -25,27 +25,29 @@ interface RequireFlags {
 export function requireCommand(): Command {
   const command = newCommand("require", "report a service as down whenever it has no usable instance")
     .argument("<name>", "name of the service")
-    .option("--min <N>", "also warn while it has fewer usable instances (default: 1)")
+    .option("--min <N>", "also warn while it has fewer usable instances (default: as before, or 1)")
     .option("--off", "end the requirement");
   command.withNotes(NOTES);
   return onCluster<RequireFlags>(command, async (run, [name], { min, off = false }) => {
     if (off && min !== undefined) throw new CommandError("give either --min or --off", EXIT.usage);
-    await (off ? stopRequiring(run, name!) : startRequiring(run, name!, minOf(min)));
+    await (off ? stopRequiring(run, name!) : startRequiring(run, name!, min === undefined ? undefined : minOf(min)));
   });
 }
 
 /** @throws CommandError */
-function minOf(text = "1"): number {
+function minOf(text: string): number {
   const min = wholeOf(text, "--min");
   if (min < 1) throw new CommandError(`--min is ${min}; expected at least 1. To end the requirement, pass --off`, EXIT.usage);
   return min;
 }
 
-async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: string, min: number): Promise<void> {
-  await unlessTooOld(requireService(cluster.client(), name, { min }));
+async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: string, given: number | undefined): Promise<void> {
+  await unlessTooOld(requireService(cluster.client(), name, { min: given }));
+  const record = (await readRecords(cluster))?.required?.find(({ service }) => service === name);
+  const min = given ?? record?.min ?? 1;
   const shownName = lineOf(name);
   print.write(utf8Encode(`${shownName} is required${min === 1 ? "" : `, with at least ${min} instances`}\n`));
-  const usable = (await readRecords(cluster))?.required?.find(({ service }) => service === name)?.usable ?? min;
+  const usable = record?.usable ?? min;
   if (usable === 0) {
     printError(`Warning: ${shownName} has no usable instance, which is an outage once it has lasted 20 seconds`);
     hintAtNamespaces();

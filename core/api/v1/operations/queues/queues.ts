@@ -1,7 +1,7 @@
 /** Operations for queues: see core/recipes/queues/queue.ts. */
 import * as z from "zod";
 import { enqueue, idsAt } from "../../../../recipes/queues/queue.ts";
-import { setQueue, withDefaults } from "../../../../recipes/queues/queue-settings.ts";
+import { readSettings, setQueue } from "../../../../recipes/queues/queue-settings.ts";
 import { queueState } from "../../../../recipes/queues/queue-state.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { delayField } from "../../framework/fields.ts";
@@ -97,29 +97,30 @@ const state = operation("GET", PATH, () => ({
 
 const configure = operation("PUT", PATH, () => ({
   group: GROUPS.queues,
-  summary: "Sets the limits of a queue.",
+  summary: "Sets the limits of a queue. An omitted field keeps its value.",
   params,
   body: z.strictObject({
     maxLength: z
       .int()
       .min(1)
       .nullable()
-      .default(null)
+      .exactOptional()
       .describe("Maximum number of messages; null means no limit. Further messages are refused with 429."),
     maxDeliveries: z
       .int()
       .min(1)
+      .nullable()
       .exactOptional()
-      .describe("Deliveries after which an unacknowledged message becomes a dead letter. Default: 10, or what the push target allows."),
+      .describe("Deliveries after which an unacknowledged message becomes a dead letter; null means 10, or what the push target allows."),
     fair: z
       .enum(["strict", "weighted"])
-      .default("strict")
+      .exactOptional()
       .describe(
-        "`strict`: messages of the highest priority first. `weighted`: lower priorities get a share too: 1 in 2, 1 in 4 and so on.",
+        "`strict`, the default: messages of the highest priority first. `weighted`: lower priorities get a share too: 1 in 2, 1 in 4 and so on.",
       ),
   }),
   replies: { 200: { description: "The current limits.", schema: settingsOut } },
-  replay: async ({ params: { name }, body, context }) => json(200, await withDefaults(context, name, body)),
+  replay: async ({ params: { name }, context }) => json(200, await readSettings(context, name)),
   handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
 }));
 

@@ -12,6 +12,7 @@ import {
   publish,
   readCursor,
   readEvents,
+  type Retention,
   readRetention,
   setRetention,
   subscribe,
@@ -154,29 +155,29 @@ const getRetention = operation("GET", "/v1/topics/{name}/retention", () => ({
   summary: "Returns how long and how many events are retained.",
   params,
   replies: { 200: { description: "The current state.", schema: retentionOut } },
-  handle: async ({ params: { name }, context, signal }) => {
-    const { retention, revision } = await readRetention(context, name, { signal });
-    return json(200, { maxAge: retention.maxAgeMs, maxCount: retention.maxCount }, revision);
-  },
+  handle: async ({ params: { name }, context, signal }) => retentionReply(await readRetention(context, name, { signal })),
 }));
 
 const putRetention = operation("PUT", "/v1/topics/{name}/retention", () => ({
   group: GROUPS.topics,
   summary: "Sets how long and how many events are retained. Applies to events published from now on.",
+  description: "An omitted field keeps its value. A new topic retains any number of events for one day.",
   params,
   body: z.strictObject({
     maxAge: durationField
-      .default(86_400_000)
+      .exactOptional()
       .describe("1m to 366d. Events are kept for at least this time, and at most for a little more than twice as long."),
-    maxCount: z.int().min(1).nullable().default(null).describe("Number of events to keep; null means no limit."),
+    maxCount: z.int().min(1).nullable().exactOptional().describe("Number of events to keep; null means no limit."),
   }),
   replies: { 200: { description: "The new settings.", schema: retentionOut } },
-  handle: async ({ params: { name }, body: { maxAge, maxCount }, context }) => {
-    const { revision } = await setRetention(context, name, { maxAgeMs: maxAge, maxCount });
-    return json(200, { maxAge, maxCount }, revision);
-  },
-  replay: ({ body: { maxAge, maxCount } }, { revision }) => json(200, { maxAge, maxCount }, revision),
+  handle: async ({ params: { name }, body: { maxAge, ...others }, context }) =>
+    retentionReply(await setRetention(context, name, { ...others, ...(maxAge !== undefined && { maxAgeMs: maxAge }) })),
+  replay: async ({ params: { name }, context, signal }) => retentionReply(await readRetention(context, name, { signal })),
 }));
+
+function retentionReply({ retention, revision }: { readonly retention: Retention; readonly revision: number }): ApiReply {
+  return json(200, { maxAge: retention.maxAgeMs, maxCount: retention.maxCount }, revision);
+}
 
 const cursorParams = params.extend({ consumer: z.string().min(1).describe("Name of the consumer.") });
 const cursorOut = z.object({ after: z.int() });

@@ -3,7 +3,7 @@ import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../../bytes/bytes.ts";
 import { errConflict, errNoSuch } from "../../../../errors.ts";
 import { segmentOf } from "../../../../recipes/names.ts";
-import { deleteOp, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
+import { createdAt, deleteOp, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
 import type { Operation } from "../../../../store/command.ts";
 import { checkAccess } from "../../../auth/authorised-member.ts";
 import { hasKeys } from "../../../read-keys.ts";
@@ -35,12 +35,20 @@ const startRequiring = operation("PUT", "/v1/required-services/{name}", () => ({
   description: "This also holds for a service that has never had an instance. It ends the retirement of the service.",
   params: serviceParams,
   query: z.object({
-    min: z.coerce.number().pipe(z.int().min(1)).optional().describe("Fewer usable instances than this are a warning. Default: 1."),
+    min: z.coerce
+      .number()
+      .pipe(z.int().min(1))
+      .optional()
+      .describe("Fewer usable instances than this are a warning. Default: as before, or 1."),
   }),
   replies: { 204: { description: "The service is required." } },
   handle: async (call) => {
     const segment = await checkGrant(call, call.params.name);
-    await write(call, [putOp(requirementKey(segment), encodeRequirement(call.query.min ?? 1)), deleteOp(oneKey(retirementKey(segment)))]);
+    const { min } = call.query;
+    const key = requirementKey(segment);
+    const put = putOp(key, encodeRequirement(min ?? 1));
+    const putIfNew: Operation = { op: "txn", ...txnOf([createdAt(key, 0)], [put]) };
+    await write(call, [min === undefined ? putIfNew : put, deleteOp(oneKey(retirementKey(segment)))]);
     call.member.audit?.record({ operation: "serviceRequire", subject: call.params.name });
     return empty(204);
   },
