@@ -212,14 +212,6 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     await admin("service remove prices main");
   });
 
-  test("a rollout that no consumer has reported comes with a warning", async () => {
-    await send("PUT", "config/gateway/greeting", {});
-    const warning = async (): Promise<string | null> => (await send("GET", "config/gateway/rollout")).headers.get("quorate-warning");
-    expect(await warning()).toContain("no consumer has reported");
-    await send("PUT", "config/gateway/rollout/one", { revision: 1_000_000 });
-    expect(await warning()).toBeNull();
-  });
-
   test.each([
     "service list",
     "service remove orders a",

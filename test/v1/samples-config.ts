@@ -6,7 +6,7 @@ const SCHEMA = "/v1/config/{namespace}/.schema";
 const ROLLBACK = "/v1/config/{namespace}/rollback";
 const ROLLOUT = "/v1/config/{namespace}/rollout";
 const ACK = "/v1/config/{namespace}/rollout/{consumer}";
-const TYPED = { type: "object", properties: { port: { type: "integer" } }, required: ["port"] };
+const TYPED = { type: "object", properties: { port: { type: "integer" } } };
 
 export const CONFIG_SAMPLES: readonly Sample[] = [
   {

@@ -88,8 +88,8 @@ describe("publishing", () => {
 
   test("validates values with the schema, which cannot change in between", async () => {
     const check = (schema: unknown, key: string, value: unknown) =>
-      typeof value === (schema as Record<string, string>)[key] ? null : "no";
-    await lab.run(setConfigSchema(context(), "app", { a: "number" }));
+      typeof value === (schema as { properties: Record<string, string> }).properties[key] ? null : "no";
+    await lab.run(setConfigSchema(context(), "app", { properties: { a: "number" } }));
     await expect(publish({ a: "1" })).rejects.toMatchObject({ reason: "schemaFailed" });
     await expect(publish({ a: '"x"' }, undefined, { check })).rejects.toMatchObject({ reason: "schemaFailed", details: { field: "a" } });
     await expect(publish({ a: "x" }, undefined, { check })).rejects.toMatchObject({ reason: "schemaFailed" });
@@ -99,7 +99,7 @@ describe("publishing", () => {
     client.latencyMs = () => (calls++ === 2 ? 100 : 0); // the write is slow
     const slow = publishConfig(client.context, "app", changes({ a: "2" }), { check });
     await lab.advance(50);
-    await lab.run(setConfigSchema(context(), "app", { a: "string" }));
+    await lab.run(setConfigSchema(context(), "app", { properties: { a: "string" } }));
     await expect(lab.run(slow)).rejects.toMatchObject({ reason: "schemaFailed" });
     expect(await now()).toEqual({ a: "1" });
     await lab.run(setConfigSchema(context(), "app", null));
@@ -249,6 +249,14 @@ describe("a subscription", () => {
 });
 
 describe("a rollout", () => {
+  test("is not complete before a consumer has reported", async () => {
+    const revision = await publish({ a: "1" });
+    const rollout = whenRolledOut(context(), "app", revision);
+    expect(await lab.run(whenRolledOut(context(), "app", revision, { wait: "1s" }))).toBeNull();
+    await lab.run(acknowledgeConfig(context(), "app", "x", revision));
+    expect([...(await lab.run(rollout))!.consumers]).toEqual([["x", revision]]);
+  });
+
   test("is complete when all consumers use it, and drops consumers that stop reporting", async () => {
     const old = await publish({ a: "1" });
     const revision = await publish({ a: "2" });

@@ -25,9 +25,6 @@ const FAMILIES = 512;
 const TTL_SECONDS_MIN = 16;
 const TTL_SECONDS_MAX = 86_400;
 
-/** @internal The warning for a rollout that is complete only because nothing reports it. */
-export const UNCONFIRMED = "no consumer has reported a revision, so the rollout is not confirmed";
-
 export interface Rollout {
   /** Revision that each consumer uses. */
   consumers: ReadonlyMap<string, number>;
@@ -82,7 +79,7 @@ export async function configRollout(context: RecipeContext, namespace: string, o
 
 /**
  * Waits until all current consumers use a revision or a newer one. With `atLeast`, it waits only until that many consumers do.
- * Without it, a configuration that no consumer reports counts as rolled out, and a warning is logged.
+ * At least one consumer must have reported with `acknowledge`.
  * @returns the rollout; null on timeout
  * @throws QuorateError if the store is unavailable at the timeout; the signal's reason
  */
@@ -95,7 +92,7 @@ export async function whenRolledOut(
   refuseUnknown("whenRolledOut", options, ["wait", "signal", "atLeast"]);
   const { wait, signal, atLeast } = options;
   const prefix = prefixOf(KIND, namespace);
-  const found = await untilState(
+  return untilState(
     context,
     { wait, signal },
     {
@@ -104,8 +101,6 @@ export async function whenRolledOut(
       isReached: (rollout) => isRolledOut(rollout, revision, atLeast),
     },
   );
-  if (found?.consumers.size === 0) context.host.log?.("warn", `${namespace}: ${UNCONFIRMED}. Pass atLeast to wait for one`);
-  return found;
 }
 
 async function* followRollout(context: RecipeContext, prefix: Bytes, options: FollowOptions): AsyncGenerator<Rollout, void, void> {
@@ -124,7 +119,7 @@ async function* followRollout(context: RecipeContext, prefix: Bytes, options: Fo
 export function isRolledOut({ consumers }: Rollout, revision: number, atLeast?: number): boolean {
   let done = 0;
   for (const one of consumers.values()) if (one >= revision) done++;
-  return done >= (atLeast ?? consumers.size);
+  return done >= (atLeast ?? Math.max(1, consumers.size));
 }
 
 function recordAll({ host }: RecipeContext, prefix: Bytes, kvs: readonly KeyValue[], consumers: Map<string, number>): Promise<unknown> {

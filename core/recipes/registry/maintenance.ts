@@ -70,8 +70,8 @@ export function withMaintenance(value: Value, isMarked: boolean): Value {
 }
 
 /**
- * Sets or removes a mark, and changes the instance at the same revision. Safe to repeat.
- * @throws QuorateError `nothingThere` for a new mark without an instance, which is probably a typing error
+ * Sets or removes a mark, and changes the instance at the same revision. Safe to repeat while the instance is registered.
+ * @throws QuorateError `nothingThere` if the ID has neither an instance nor a mark, which is probably a typing error
  */
 export async function setMaintenance(context: RecipeContext, at: InstanceId, isMarked: boolean, options: CallOptions = {}): Promise<void> {
   const target = { prefix: servicePrefix(at.name), id: at.id };
@@ -80,9 +80,9 @@ export async function setMaintenance(context: RecipeContext, at: InstanceId, isM
   for (;;) {
     const { kv } = await readEntryKey(context, target, options);
     const value = kv && entryIn(target.prefix, kv)?.value;
-    if (isMarked && value === undefined) {
+    if (value === undefined) {
       const marks = await readKeys(context, readOf(oneKey(markKey)), options);
-      if (marks.kvs.length === 0) throw errNoSuch(`${at.name}/${at.id} is not registered`);
+      if (marks.kvs.length === 0) throw errNoSuch(`${at.name}/${at.id} is not registered, nor in maintenance`);
     }
     const writes: Operation[] = [isMarked ? putOp(markKey, EMPTY) : deleteOp(oneKey(markKey))];
     const next = value && withMaintenance(value, isMarked);

@@ -260,19 +260,22 @@ describe("Failures", () => {
 });
 
 describe("Validate values", () => {
-  test("setSchema needs a Zod object to be converted, and says so", async () => {
-    const schema = z.object({ port: z.coerce.number() });
-    await store.run(q.config("zod").setSchema(schema));
-    await store.run(q.config("zod").set("port", "80"));
-    await store.run(config.setSchema(z.toJSONSchema(schema)));
+  test("setSchema takes a converted Zod object", async () => {
+    await store.run(config.setSchema(z.toJSONSchema(z.object({ port: z.coerce.number() }).partial())));
     await expect(store.run(config.set("port", "x"))).rejects.toMatchObject(SCHEMA_FAILED);
-    expect(warnings).toEqual([expect.stringMatching(/"zod" checks no key.*toJSONSchema/)]);
   });
 
-  test("a schema that cannot be applied is reported", async () => {
-    await expect(store.run(config.setSchema(JSON.stringify(PORTS)))).rejects.toMatchObject({ reason: "badField" });
-    await store.run(config.setSchema(PORTS.properties));
-    expect(warnings).toEqual([expect.stringContaining("checks no key")]);
+  test.each([
+    ["a Zod object", z.object({ port: z.number() }), "toJSONSchema"],
+    ["text", JSON.stringify(PORTS), "object"],
+    ["keys without properties", PORTS.properties, '"properties"'],
+    ["required", { ...PORTS, required: ["port"] }, '"required"'],
+    ["maxProperties", { ...PORTS, maxProperties: 3 }, '"maxProperties"'],
+  ])("a schema that would not be applied is refused: %s", async (_, schema, advice) => {
+    const refusal = { reason: "badField", message: expect.stringContaining(advice) };
+    await expect(store.run(config.setSchema(schema))).rejects.toMatchObject(refusal);
+    const request = { method: "PUT", body: JSON.stringify(schema) };
+    expect((await store.run(store.client().network.fetch("http://store/v1/config/app/.schema", request))).status).toBe(400);
   });
 
   test("check is reported as ignored without a schema", async () => {

@@ -9,7 +9,7 @@ import { segmentOf } from "../../../../core/recipes/names.ts";
 import { type InstanceId, type Mark, listMarks } from "../../../../core/recipes/registry/maintenance.ts";
 import { listServices, pickFrom } from "../../../../core/recipes/registry/services.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, NotFoundError } from "../../exit-codes.ts";
+import { CommandError } from "../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 
 const NOTES = `
@@ -39,7 +39,6 @@ export function maintenance(): Command {
     await send(client, off ? "DELETE" : "PUT", at);
     const list = await listServices(client, at.name);
     const status = list.instances.find((instance) => instance.id === id)?.status;
-    if (off && !wasMarked && status === undefined) throw new NotFoundError(`${name}/${id} is neither registered nor in maintenance`);
     const ended = wasMarked ? "is no longer" : "was not";
     print.write(`${name}/${id} ${off ? ended : "is"} in maintenance, and is ${status ?? "not registered"}\n`);
     if (!off && pickFrom(client.host, list, {}) === undefined) process.stderr.write(`Warning: ${name} has no healthy instance left\n`);

@@ -19,15 +19,7 @@ import { plainTextOf } from "../../../../recipes/config/values.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
-import {
-  type Rollout,
-  UNCONFIRMED,
-  acknowledgeConfig,
-  configRollout,
-  isRolledOut,
-  whenRolledOut,
-} from "../../../../recipes/config/rollout.ts";
-import { WARNING_HEADER } from "../../../../recipes/unit-warning.ts";
+import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
@@ -252,7 +244,7 @@ const putSchema = operation("PUT", SCHEMA_PATH, () => ({
   group: GROUPS.config,
   summary: "Sets the JSON Schema of a configuration: an object with a property for each key.",
   description:
-    "From now on, each value is checked against the property of its key before it is published. `required` is ignored, and values that are already published stay. Draft 2020-12.",
+    "From now on, each value is checked against the property of its key before it is published. Values that are already published stay. A schema that restricts no key, or has a rule across keys such as `required`, is refused. Draft 2020-12.",
   params,
   body: objectField,
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
@@ -330,7 +322,7 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
   group: GROUPS.config,
   summary: "Shows which consumer uses which revision.",
   description:
-    "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out. If no consumer reports and `quorum` is `all`, `done` is true, with a `Quorate-Warning` header.",
+    "With `wait`, waits until all consumers use this revision or a newer one. `done` is false if the wait times out, and as long as no consumer reports.",
   params,
   query: z.object({
     revision: revisionParam
@@ -354,9 +346,7 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
     const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait: withUnit(wait), atLeast, signal });
     const now: Rollout = found ?? (await configRollout(context, namespace, { signal }));
     const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
-    const isUnconfirmed = body.done && now.consumers.size === 0;
-    const warning = isUnconfirmed && { [WARNING_HEADER]: `${UNCONFIRMED}. Pass quorum=1 to wait for one.` };
-    return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store", ...warning });
+    return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
   },
 }));
 

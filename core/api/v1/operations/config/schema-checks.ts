@@ -67,7 +67,7 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
       const unchecked = values.filter(([key]) => !known.has(key));
       const isRefused = values.some(([key]) => typeof known.get(key) === "string");
       if (unchecked.length === 0 || isRefused) return;
-      // Keys are checked one at a time, so `required`, which is about the whole object, does not apply.
+      // Keys are checked one at a time, so `required`, which a schema stored before 0.11 may have, does not apply.
       const { required: _, ...rest } = schema as Schema;
       const validation = { schema: rest, draft: DRAFT, instances: unchecked.map(([key, value]) => ({ [key]: value })) } as const;
       const record = (found: readonly Verdict[]): void =>

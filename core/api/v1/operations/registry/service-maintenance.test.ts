@@ -145,9 +145,16 @@ test("a registration notices that the mark was removed after it was read", async
   await store.run(send("DELETE", ""));
   const late = store.client().q;
   late.store.txn = async (request) => {
-    await setMaintenance(q, { name: "shop", id: "one" }, false);
+    if ((await listMarks(q)).length > 0) await setMaintenance(q, { name: "shop", id: "one" }, false);
     return q.store.txn(request);
   };
   await store.run(registerEntry(late, { ...serviceTarget("shop", "one"), secret: "s" }, INFO, "0"));
   expect(await statuses()).toEqual(["passing"]);
+});
+
+test("ending the maintenance of an unknown ID fails, and repeating it for a registered one does not", async () => {
+  expect(await unmark()).toBe(404);
+  await store.run(send("PUT", "", INFO));
+  await mark();
+  expect([await unmark(), await unmark()]).toEqual([204, 204]);
 });

@@ -21,7 +21,7 @@ const begin = operation("PUT", "/v1/services/{name}/{id}/maintenance", () => ({
 
 const end = operation("DELETE", "/v1/services/{name}/{id}/maintenance", () => ({
   group: GROUPS.services,
-  summary: "Ends the maintenance of an instance, whether or not it is registered.",
+  summary: "Ends the maintenance of an instance. Returns 404 if it is neither registered nor in maintenance.",
   params: entryParams,
   replies: { 204: { description: "The instance is not in maintenance." } },
   replay: () => empty(204),
