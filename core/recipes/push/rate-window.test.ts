@@ -53,7 +53,7 @@ function scheduledStarts(rate: TargetRate, everyMs: number, runs: number): numbe
     nowMs = Math.max(nowMs, BEGIN_MS + times.length * everyMs);
     const { free, retryAtMs } = roomIn(rate, recentStarts(rate, { starts }, nowMs));
     nowMs = (free === 0 ? retryAtMs : nowMs) + (prng.u32() % 50);
-    starts = withScheduledStarts(rate, { starts }, nowMs, 1);
+    starts = withScheduledStarts(rate, recentStarts(rate, { starts }, nowMs), nowMs, 1);
     expect(starts.length).toBeLessThanOrEqual(72);
   }
   return times;
@@ -66,14 +66,15 @@ test.each([
   { limit: 60, perMs: 60_000 },
   { limit: 100, perMs: 100_000 },
   { limit: 300, perMs: 300_000 },
-])("a schedule at exactly $limit in $perMs ms does not fall behind", (rate) => {
-  const everyMs = rate.perMs / rate.limit;
-  const lags = scheduledStarts(rate, everyMs, 40 * rate.limit).map((atMs, index) => atMs - BEGIN_MS - index * everyMs);
-  expect(Math.max(...lags)).toBeLessThan(rate.limit > 64 ? rate.perMs / 32 : 100);
+])("a schedule at exactly $limit in $perMs ms keeps the rate, and loses no margin", (rate) => {
+  const periods = 40;
+  const times = scheduledStarts(rate, rate.perMs / rate.limit, periods * rate.limit);
+  expect(times.filter((atMs, index) => (times[index + rate.limit] ?? Infinity) - atMs < rate.perMs)).toEqual([]);
+  const lostMsMax = 50 + (rate.limit > 64 ? rate.perMs / 64 : 0);
+  expect(times.at(-1)! - BEGIN_MS).toBeLessThan(periods * (rate.perMs + lostMsMax));
 });
 
 test("a schedule that is faster than the rate is held to it", () => {
   const times = scheduledStarts({ limit: 2, perMs: 10_000 }, 1_000, 100);
-  for (const [index, atMs] of times.entries()) expect(atMs - BEGIN_MS).toBeGreaterThanOrEqual(Math.floor(index / 2) * 10_000);
-  expect(times.filter((atMs, index) => (times[index + 2] ?? Infinity) - atMs < 10_000 - 50)).toEqual([]);
+  expect(times.filter((atMs, index) => (times[index + 2] ?? Infinity) - atMs < 10_000)).toEqual([]);
 });

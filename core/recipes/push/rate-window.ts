@@ -26,9 +26,10 @@ const marginMs = ({ perMs }: TargetRate): number => Math.min(Math.floor(perMs / 
 
 /** The starts that still count. @param stored the state, which may be from a release up to 0.8 or written by hand */
 export function recentStarts(rate: TargetRate, stored: Readonly<Record<string, unknown>> | undefined, nowMs: number): Starts[] {
-  if (!Array.isArray(stored?.["starts"])) return startsInBucket(rate, stored?.["tat"], nowMs);
+  const listed = stored?.["starts"];
+  if (!Array.isArray(listed)) return startsInBucket(rate, stored?.["tat"], nowMs);
   // A time far ahead comes from a wrong clock, and must not block the target until then.
-  return listedStarts(stored).filter(([atMs]) => Math.abs(nowMs - atMs) < countsForMs(rate));
+  return listed.filter(isStarts).filter(([atMs]) => Math.abs(nowMs - atMs) < countsForMs(rate));
 }
 
 /** How many attempts may start now. If none, `retryAtMs` is when the oldest ones stop counting. */
@@ -46,38 +47,9 @@ export function withStarts({ perMs }: TargetRate, recent: readonly Starts[], now
   return [...recent.slice(0, -1), [Math.max(last[0], atMs), last[1] + count]];
 }
 
-/**
- * Returns the list with further runs of schedules. A schedule at exactly the rate has no time to spare, so that every delay would add up.
- * Its runs therefore count without the margin, and one that starts just after room has become free counts from that moment.
- * @param stored see `recentStarts`
- */
-export function withScheduledStarts(
-  rate: TargetRate,
-  stored: Readonly<Record<string, unknown>> | undefined,
-  nowMs: number,
-  count: number,
-): Starts[] {
-  // The starts of a whole part stop counting at once, and their successors need some time to begin.
-  const toleranceMs = Math.max(marginMs(rate), Math.floor(rate.perMs / PARTS));
-  const recent = recentStarts(rate, stored, nowMs);
-  const justEnded = listedStarts(stored).filter(([atMs]) => {
-    const sinceEndMs = nowMs - atMs - countsForMs(rate);
-    return sinceEndMs >= 0 && sinceEndMs <= toleranceMs;
-  });
-  const unused: Starts[] = [];
-  let [starts, left] = [recent, count];
-  for (const [atMs, free] of justEnded) {
-    const used = Math.min(free, left);
-    if (used > 0) starts = withStarts(rate, starts, atMs + rate.perMs, used);
-    if (used < free) unused.push([atMs, free - used]);
-    left -= used;
-  }
-  return [...unused, ...(left === 0 ? starts : withStarts(rate, starts, nowMs - marginMs(rate), left))];
-}
-
-function listedStarts(stored: Readonly<Record<string, unknown>> | undefined): Starts[] {
-  const listed = stored?.["starts"];
-  return Array.isArray(listed) ? listed.filter(isStarts) : [];
+/** Like `withStarts`, but without the margin, by which a schedule at exactly the rate would fall behind in each period. */
+export function withScheduledStarts(rate: TargetRate, recent: readonly Starts[], nowMs: number, count: number): Starts[] {
+  return withStarts(rate, recent, nowMs - marginMs(rate), count);
 }
 
 /** Releases up to 0.8 stored when their token bucket is full again (counters/gcra.ts). What is missing from it counts as started now. */

@@ -464,11 +464,10 @@ export class PushLane {
 
   /** Messages that have been taken are not held back if the store refuses this. */
   async #saveStarts(rate: TargetRate, messages: TakenMessages["messages"]): Promise<void> {
-    const [stored, nowMs] = [this.#rateState(), this.#host.services.host.clockMs()];
+    const nowMs = this.#host.services.host.clockMs();
+    const recent = recentStarts(rate, this.#rateState(), nowMs);
     const areScheduled = messages.every(({ scheduledAt }) => scheduledAt !== undefined);
-    const starts = areScheduled
-      ? withScheduledStarts(rate, stored, nowMs, messages.length)
-      : withStarts(rate, recentStarts(rate, stored, nowMs), nowMs, messages.length);
+    const starts = (areScheduled ? withScheduledStarts : withStarts)(rate, recent, nowMs, messages.length);
     try {
       await commit(this.#host.root, txnOf([hasTarget(this.#queue)], [putOp(rateKey(this.#queue), jsonValue({ starts }))]));
     } catch (error) {
