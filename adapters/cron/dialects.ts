@@ -1,5 +1,5 @@
 /** Translates cron expressions of crontabs, Kubernetes and AWS EventBridge to the syntax of croner. */
-import { ZONE_PREFIX } from "../../core/recipes/queues/time-zone.ts";
+import { ZONE_PREFIX } from "../../core/recipes/queues/schedule-times.ts";
 
 export interface CronPattern {
   readonly pattern: string;

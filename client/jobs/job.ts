@@ -2,6 +2,7 @@
 import { errBadField } from "../../core/errors.ts";
 import type * as events from "../../core/recipes/push/subscription-events.ts";
 import { checkMaxAttempts } from "../../core/recipes/push/target-settings.ts";
+import { checkTimes } from "../../core/recipes/queues/schedule-times.ts";
 import type { FullClient, ScheduleSpec } from "../full-client.ts";
 import type { Target } from "../push/target.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
@@ -154,6 +155,7 @@ export function job(
     if (Number.isFinite(Number(value))) throw errBadField(name, `${name} needs a unit, such as "${value}s"`);
   const isScheduled = (cron ?? every) !== undefined;
   if (!isScheduled) warnIgnored("a job without cron or every", schedule);
+  if (isScheduled) checkTimes(schedule);
   return {
     target: { timeout, concurrency, rate, backoff, maxAttempts: checkMaxAttempts(maxAttempts) },
     schedule: isScheduled ? schedule : undefined,

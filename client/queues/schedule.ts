@@ -49,7 +49,7 @@ export function runSchedule(context: RecipeContext, name: string, options: RunSc
   );
 }
 
-/** A scheduled run, and what has become of it. */
+/** A run of a schedule, and what has become of it. */
 export interface ScheduleRun {
   /** Its scheduled time, in ms since 1970. */
   scheduledAt: number;
@@ -71,7 +71,7 @@ export interface ScheduleStatus extends Omit<Schedule, "everyMs"> {
   paused: boolean;
   /** When it runs next, in ms since 1970; null if it is paused or the time is not known yet. */
   next: number | null;
-  /** The last 10 scheduled runs, newest first. */
+  /** The last 10 runs, scheduled or manual, newest first. */
   runs: ScheduleRun[];
   /** Why it has stopped, or its runs or its target fail; null if they work. */
   problem: string | null;

@@ -15,8 +15,9 @@ import { deduplicate } from "../dedup.ts";
 import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { prepareEnqueue } from "./queue-add.ts";
-import { putWithin } from "./queue.ts";
+import { idsAt, putWithin } from "./queue.ts";
 import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns, withMissedRun } from "./schedule-runs.ts";
+import { checkTimes } from "./schedule-times.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
@@ -50,7 +51,7 @@ export interface Schedule {
   cron?: string | undefined;
   /** Interval in ms, at least 1000. */
   everyMs?: number | undefined;
-  /** Time zone, such as `Europe/Berlin`. Default: UTC. */
+  /** Time zone of `cron`, in full, such as `Europe/Berlin`. Default: UTC. */
   tz?: string | undefined;
   /** Name of the queue. */
   queue: string;
@@ -188,7 +189,7 @@ function hasSameTimes(a: Schedule, b: Schedule): boolean {
   return a.cron === b.cron && a.everyMs === b.everyMs && (a.tz ?? "UTC") === (b.tz ?? "UTC");
 }
 
-/** Validates a schedule, except for the times of its cron expression. @throws QuorateError `badField` */
+/** Validates a schedule, except for the syntax of its cron expression. @throws QuorateError `badField` */
 export function checkSchedule(schedule: Schedule): void {
   const { cron, everyMs, queue } = schedule;
   for (const [wrong, right] of MISNAMED) {
@@ -198,6 +199,7 @@ export function checkSchedule(schedule: Schedule): void {
   if ((cron === undefined) === (everyMs === undefined)) throw errBadField("cron", "cron: set either cron or every, but not both");
   if (everyMs !== undefined && !(everyMs >= EVERY_MS_MIN)) throw errBadField("every", "every: must be at least 1s");
   if (!["allow", "skip"].includes(schedule.overlap ?? "allow")) throw errBadField("overlap", "overlap: must be allow or skip");
+  checkTimes(schedule);
   segmentOf(queue, "queue");
 }
 
@@ -226,8 +228,19 @@ export async function setSchedulePaused(context: RecipeContext, schedule: Schedu
   if ((schedule.paused === true) === isPaused) return true;
   if (isPaused) return update(context, { ...schedule, paused: true });
   const nowMs = context.host.clockMs();
-  const nextAtMs = (schedule.nextAtMs ?? 0) > nowMs ? schedule.nextAtMs : null;
-  return update(context, { ...schedule, paused: undefined, nextAtMs, runs: withMissedRun(schedule.runs, schedule.nextAtMs, nowMs) });
+  const runs = withMissedRun(schedule.runs, schedule.nextAtMs, nowMs);
+  return update(context, { ...schedule, paused: undefined, nextAtMs: nextAfterPause(schedule, nowMs), runs });
+}
+
+/** @returns null if the leader has to calculate it */
+function nextAfterPause({ nextAtMs: dueMs, everyMs }: ScheduleState, nowMs: number): number | null {
+  if (dueMs === null || dueMs > nowMs) return dueMs;
+  return everyMs === undefined ? null : intervalAfter(dueMs, everyMs, nowMs);
+}
+
+/** The first time of an interval after `ms`. It is counted from `dueMs`, so that a delay or a pause does not shift later times. */
+function intervalAfter(dueMs: number, everyMs: number, ms: number): number {
+  return dueMs + (Math.floor((ms - dueMs) / everyMs) + 1) * everyMs;
 }
 
 export type RunScheduleOptions = OnceOptions;
@@ -236,17 +249,40 @@ export type RunScheduleOptions = OnceOptions;
  * Sends a schedule's message now, in addition to its scheduled runs. Without `idempotencyKey`, the client does not retry.
  * @throws QuorateError `keyAbsent`, `queueFull`
  */
-export async function runSchedule(
+export async function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
+  return { revision: (await sendManualRun(context, name, options)).revision };
+}
+
+/** A run that a caller has asked for. */
+export interface ManualRun extends AsOf {
+  readonly queue: string;
+  readonly atMs: number;
+}
+
+/** Implements `runSchedule`. For a repeated request, only the revision is that of the first. */
+export async function sendManualRun(
   context: RecipeContext,
   name: string,
-  { idempotencyKey, signal }: RunScheduleOptions = {},
-): Promise<AsOf> {
+  { idempotencyKey, signal }: RunScheduleOptions,
+): Promise<ManualRun> {
   const schedule = await readSchedule(context, name, { signal });
   if (schedule === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
-  const message = messageOf(schedule, context.host.clockMs());
-  return deduplicate(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, async (parts) => ({
-    revision: await putWithin(context, schedule.queue, { puts: [message], parts, signal, isOnce: idempotencyKey !== undefined }),
-  }));
+  const { queue } = schedule;
+  const atMs = Math.floor(context.host.clockMs());
+  const puts = [messageOf(schedule, atMs)];
+  const revision = await deduplicate(context, { kind: KIND, name, key: idempotencyKey, request: [], signal }, (parts) =>
+    putWithin(context, queue, { puts, parts, signal, isOnce: idempotencyKey !== undefined }),
+  );
+  return { revision, queue, atMs };
+}
+
+/** Adds a manual run to the schedule's runs, unless it is there. @returns false if the schedule was changed since it was read */
+export async function recordManualRun(context: RecipeContext, schedule: ScheduleState, run: ManualRun): Promise<boolean> {
+  const { runs = [] } = schedule;
+  const id = idsAt(run.revision, 1)[0]!;
+  if (schedule.queue !== run.queue || runs.some((listed) => listed.id === id)) return true;
+  const added = [{ scheduledAt: run.atMs, at: run.atMs, id }, ...runs].toSorted((a, b) => b.at - a.at);
+  return update(context, { ...schedule, runs: trimRuns(added) });
 }
 
 export interface FireOptions extends CallOptions {
@@ -460,10 +496,7 @@ function planDueRuns(schedule: ScheduleState, dueMs: number, nextTick: NextTick,
   return { times, stored: { ...schedule, nextAtMs, runs: trimRuns([...newRuns, ...(schedule.runs ?? [])]) } };
 }
 
-/**
- * Returns the times to send messages for, at most `most`, and the next time. Only `all` sends more than one. Intervals are counted from `dueMs`,
- * so that a delay does not shift later times.
- */
+/** Returns the times to send messages for, at most `most`, and the next time. Only `all` sends more than one. */
 function due(
   schedule: Schedule,
   dueMs: number,
@@ -479,7 +512,7 @@ function due(
   }
   const firstAfter = (ms: number): number | null => {
     if (dueMs > ms) return dueMs;
-    return everyMs === undefined ? nextTick(schedule, ms) : dueMs + (Math.floor((ms - dueMs) / everyMs) + 1) * everyMs;
+    return everyMs === undefined ? nextTick(schedule, ms) : intervalAfter(dueMs, everyMs, ms);
   };
   /** A run is also missed once the next one is due. The added millisecond keeps rounding from finding the same run again. */
   const newestInTime = (): number | null => {

@@ -3,25 +3,26 @@ import * as z from "zod";
 import { EMPTY } from "../../../../bytes/bytes.ts";
 import { QuorateError, errBadField, errAbsent, isQuorateError } from "../../../../errors.ts";
 import {
+  type ManualRun,
   type Schedule,
   type ScheduleState,
   checkSchedule,
   deleteSchedule,
   putSchedule,
   readSchedule,
-  runSchedule,
+  recordManualRun,
   scheduleKey,
+  sendManualRun,
   setSchedulePaused,
   stateIn,
 } from "../../../../recipes/queues/schedule.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
-import { zoneWarning } from "../../../../recipes/queues/time-zone.ts";
 import { keysUnder, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
 import { targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { commit } from "../../../../recipes/retry.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
-import { WARNING_HEADER } from "../../../../recipes/unit-warning.ts";
+import { ROOT } from "../../../../store/auth/auth-store.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { readKey } from "../../../read-keys.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
@@ -37,6 +38,7 @@ import type { V1Services } from "../../framework/services.ts";
 import { scheduleRead } from "../../../scheduled-reads.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
+import { contextAs } from "../../jobs/job-context.ts";
 import { areJobsPaused } from "../../jobs/restore-keys.ts";
 import { RUN_OUTCOMES, problemOfSchedule, readOutcome } from "../../jobs/schedule-state.ts";
 import { planTargetOf, targetIn } from "./target-fields.ts";
@@ -51,7 +53,7 @@ const scheduleIn = z.strictObject({
     .optional()
     .describe("Cron expression of five fields, of six with the seconds first, or of AWS EventBridge. It may begin with `CRON_TZ=ZONE`."),
   every: durationField.optional().describe("Interval, instead of `cron`. At least 1s."),
-  tz: z.string().optional().describe("Time zone of the cron expression, such as `Europe/Berlin`. Default: UTC."),
+  tz: z.string().optional().describe("Time zone of the cron expression, in full, such as `Europe/Berlin`. Default: UTC."),
   queue: nameParam.describe("Queue that gets the messages."),
   body: z.string().default("").describe("Content of each message."),
   catchUp: z
@@ -82,8 +84,8 @@ const scheduleOut = z.object({
   overlap: z.enum(["allow", "skip"]),
   paused: z.boolean(),
   next: z.int().nullable().describe("In milliseconds since 1970, by the store's clock; null if it is paused or the time is not known yet."),
-  last: z.int().nullable().describe("When it last ran or skipped one of its times, in milliseconds since 1970; null if no run is known."),
-  runs: z.array(runOut).describe("The last 10 scheduled runs, newest first."),
+  last: z.int().nullable().describe("When it last sent a message, in milliseconds since 1970; null if no run is known."),
+  runs: z.array(runOut).describe("The last 10 runs, scheduled or manual, newest first."),
   problem: z.string().nullable().describe("Why it has stopped, or its runs or its target fail; null if they work."),
   by: z.string().optional().describe("User whose permissions it runs with, if authentication is on."),
 });
@@ -96,7 +98,7 @@ function toJson({ services, member }: Pick<Call, "services" | "member">, state: 
     overlap,
     paused,
     next: nextAtMs === null || paused || areJobsPaused(services.member.store) ? null : Math.round(nextAtMs),
-    last: runs[0]?.at ?? lastRunOf(services.member.store, state),
+    last: runs.length > 0 ? (runs.find(({ id }) => id !== undefined)?.at ?? null) : lastRunOf(services.member.store, state),
     runs: runs.map((run) => ({
       scheduledAt: run.scheduledAt,
       at: run.at,
@@ -159,11 +161,6 @@ function firstRunOf(schedule: Schedule, author: string | undefined, { member, ho
   return mayRun ? nextTick(schedule, Math.ceil(host.clockMs())) : null;
 }
 
-function warningHeaders(schedule: Pick<Schedule, "cron" | "tz">): Record<string, string> {
-  const warning = zoneWarning(schedule);
-  return warning === undefined ? {} : { [WARNING_HEADER]: warning };
-}
-
 const put = operation("PUT", PATH, () => ({
   group: GROUPS.schedules,
   summary: "Sets a schedule, which adds messages to a queue at set times.",
@@ -185,9 +182,9 @@ const put = operation("PUT", PATH, () => ({
     const beside = target && (() => planTargetOf(call, schedule.queue, target));
     const firstAtMs = firstRunOf(schedule, author, services);
     const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, derivation, firstAtMs, beside, signal });
-    return json(200, { revision }, undefined, warningHeaders(schedule));
+    return json(200, { revision });
   },
-  replay: ({ body }, recorded) => json(200, { revision: declaredAt(recorded) }, undefined, warningHeaders(body)),
+  replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }),
 }));
 
 const read = operation("GET", PATH, () => ({
@@ -198,7 +195,7 @@ const read = operation("GET", PATH, () => ({
   handle: async ({ params: { name }, context, member, services, signal }) => {
     const found = await readSchedule(context, name, { signal });
     if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
-    const headers = { etag: etagOf(found.modRevision), "cache-control": "no-cache", ...warningHeaders(found) };
+    const headers = { etag: etagOf(found.modRevision), "cache-control": "no-cache" };
     return json(200, toJson({ services, member }, found), undefined, headers);
   },
 }));
@@ -222,6 +219,25 @@ const list = operation("GET", "/v1/schedules", () => ({
   },
 }));
 
+/** Whether root may write a schedule on behalf of a caller. It would become the author of one that has none. */
+function mayWriteAsRoot({ member }: V1Services, { name, queue, by }: ScheduleState): boolean {
+  return typeof by === "string" || !couldMisuse(member.store.auth, name, queue);
+}
+
+/** Root lists the run, because the caller may not be allowed to write the schedule, and must not become its author. */
+async function listRun(services: V1Services, name: string, sent: ManualRun): Promise<void> {
+  const root = contextAs(services, ROOT);
+  try {
+    for (;;) {
+      const found = await readSchedule(root, name);
+      if (found === undefined || !mayWriteAsRoot(services, found) || (await recordManualRun(root, found, sent))) return;
+    }
+  } catch (error) {
+    // The message is in the queue, and an error would make the caller send another.
+    if (!isQuorateError(error)) throw error;
+  }
+}
+
 const run = operation("POST", `${PATH}/run`, () => ({
   group: GROUPS.schedules,
   repeat: "note",
@@ -229,8 +245,12 @@ const run = operation("POST", `${PATH}/run`, () => ({
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 201: { description: "The message is in the queue.", schema: z.object({ revision: z.int() }) } },
-  handle: async ({ params: { name }, headers, context, signal }) => {
-    const { revision } = await runSchedule(context, name, { idempotencyKey: headers["idempotency-key"], signal });
+  handle: async ({ params: { name }, headers, context, services, signal }) => {
+    const before = services.member.store.revision;
+    const sent = await sendManualRun(context, name, { idempotencyKey: headers["idempotency-key"], signal });
+    const { revision } = sent;
+    const isRepeat = revision <= before;
+    if (!isRepeat) await listRun(services, name, sent);
     return json(201, { revision }, revision);
   },
   replay: (_, { revision }) => json(201, { revision }, revision),
@@ -245,9 +265,7 @@ async function changePause(call: Call<{ readonly name: string }>, isPaused: bool
   for (;;) {
     const found = await readSchedule(context, name, { signal });
     if (found === undefined) throw errAbsent(`the schedule ${JSON.stringify(name)}`, { name });
-    // Root would become the author of a schedule that has none.
-    const isUntrusted = typeof found.by !== "string" && couldMisuse(services.member.store.auth, name, found.queue);
-    if (await setSchedulePaused(isUntrusted ? context : root, found, isPaused)) return empty(204);
+    if (await setSchedulePaused(mayWriteAsRoot(services, found) ? root : context, found, isPaused)) return empty(204);
   }
 }
 
