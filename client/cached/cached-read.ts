@@ -111,6 +111,11 @@ export class CachedRead<T> {
     return this.#valueRead?.number ?? 0;
   }
 
+  /** Whether the latest attempt to reach the store has failed, or is overdue. */
+  get isFailing(): boolean {
+    return this.#trouble?.isFailing === true;
+  }
+
   /** The age of `value`; Infinity if `valueRead` is 0. */
   ageMs(host: Host): number {
     return msBetween(this.#valueRead?.began, momentOf(host));

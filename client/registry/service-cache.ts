@@ -68,6 +68,7 @@ export class ServiceCache {
     const policy = { maxAgeMs: freshness.maxAgeMs, ...(hasFallback ? WITH_FALLBACK : WITHOUT_FALLBACK) };
     const { isCurrent, error } = await this.#list.refresh(context, policy, signal);
     if (isCurrent) return this.#list.value?.content ?? [];
+    if (this.#list.isFailing) this.#fallback.missedStore(host.monotonicMs(), freshness.maxAgeMs);
     if (!hasFallback) throw error;
     return this.#listed(host, freshness);
   }

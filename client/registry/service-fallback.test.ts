@@ -67,6 +67,15 @@ async function results(pauseMs = 0, options?: ServiceFetchOptions, path?: string
   return [...seen].toSorted().join();
 }
 
+/** Makes calls without the store, for longer than a TTL. @returns the results once the gateway has the store again */
+async function resultsAfterOutage(): Promise<string> {
+  gateway.network.partition();
+  await results(EXPIRED_MS / 4);
+  gateway.network.heal();
+  await store.advance(6_000);
+  return results();
+}
+
 describe("without the store", () => {
   beforeEach(async () => {
     await announce("a", { zone: "eu" }, "1d");
@@ -142,12 +151,12 @@ describe("in the first five minutes without the store", () => {
   });
 });
 
-test.each(["with", "without"])("no call fails when servers are cut off from the store %s the gateway", async (how) => {
+test("no call fails when servers are cut off from the store with the gateway", async () => {
   const servers = store.client();
   for (const id of "ab") await store.run(servers.q.services.register("api", id, { address: id }, { ttl: "10s" }));
   await results();
   servers.network.partition();
-  if (how === "with") gateway.network.partition();
+  gateway.network.partition();
   await results(5_000);
   gateway.network.heal();
   await store.advance(6_000);
@@ -174,17 +183,39 @@ describe("the last instance", () => {
 
   describe.each(["before it expired", "after it had returned"])("is not used if, between two reads %s, it was", (when) => {
     test.each(Object.keys(REMOVALS))("%s", async (how) => {
-      if (when === "after it had returned") await results(EXPIRED_MS).then(() => announce("a"));
+      if (when === "after it had returned") await resultsAfterOutage().then(() => announce("a"));
       await REMOVALS[how]!();
-      expect(await results(EXPIRED_MS)).toBe("nothingThere");
+      expect(await resultsAfterOutage()).toBe("nothingThere");
     });
+  });
+
+  test.each([1_000, EXPIRED_MS])("is not used if it expires while the store is reachable, with a call every %i ms", async (pauseMs) => {
+    otherProgram = 200;
+    for (let elapsedMs = 0; elapsedMs < EXPIRED_MS; elapsedMs += pauseMs) await store.advance(pauseMs).then(() => store.run(send()));
+    sent = [];
+    expect([await results(1_000), await results(0, { staleIfError: "5m" }), sent]).toEqual(["nothingThere", "nothingThere", []]);
+  });
+
+  test("is not used if the caller had lost the store only before it expired", async () => {
+    await announce("a", {}, "1m");
+    expect(await resultsAfterOutage()).toBe("a");
+    gateway.network.partition();
+    await results(1_000);
+    gateway.network.heal();
+    await store.advance(60_000);
+    expect(await results()).toBe("nothingThere");
+  });
+
+  test("is not used if the caller lost the store only after it had expired", async () => {
+    await store.advance(60_000);
+    expect(await resultsAfterOutage()).toBe("nothingThere");
   });
 
   test("is not used if the reason for its absence has been compacted", async () => {
     await withdraw("a");
     await store.run(q.kv.put("other", "1"));
     await store.compact();
-    expect(await results(EXPIRED_MS)).toBe("nothingThere");
+    expect(await resultsAfterOutage()).toBe("nothingThere");
   });
 
   test("is not used after its expiry if it had refused a connection, unless it has registered since", async () => {
@@ -194,7 +225,7 @@ describe("the last instance", () => {
       stopped = [];
       await between();
       await results(1_000);
-      return results(EXPIRED_MS);
+      return resultsAfterOutage();
     };
     expect(await expireAfterRefusal(async () => {})).toBe("nothingThere");
     await announce("a").then(() => results(1_000));
@@ -203,14 +234,17 @@ describe("the last instance", () => {
 
   test("costs a burst of calls one watch when it has expired, and later calls none", async () => {
     const watch = vi.spyOn(gateway.q.store, "watch");
-    await store.advance(EXPIRED_MS);
+    gateway.network.partition();
+    await results(EXPIRED_MS / 4);
+    gateway.network.heal();
+    await store.advance(6_000);
     expect(new Set(await store.run(Promise.all(Array.from({ length: 20 }, () => send()))))).toEqual(new Set("a"));
     await results(3_000);
     expect(watch).toHaveBeenCalledOnce();
   });
 
-  describe("that has expired", () => {
-    beforeEach(async () => expect(await results(EXPIRED_MS)).toBe("a"));
+  describe("that has expired while the caller was without the store", () => {
+    beforeEach(async () => expect(await resultsAfterOutage()).toBe("a"));
 
     test("outlasts other writes, a compaction, a failing route and another outage", async () => {
       await store.run(q.kv.put("other", "1"));
@@ -249,7 +283,7 @@ describe("the last instance", () => {
 
     test("is given up five minutes after its expiry, although it responds", async () => {
       expect(await results(60_000)).toBe("a");
-      await store.advance(30_000);
+      await store.advance(60_000);
       expect(await results()).toBe("nothingThere");
     });
 
@@ -262,7 +296,7 @@ describe("the last instance", () => {
     });
 
     test("is given up after five minutes without calls, or after an explicit staleIfError", async () => {
-      expect([await results(0, { staleIfError: "1m" }), await results(0, { staleIfError: "30s" })]).toEqual(["a", "nothingThere"]);
+      expect([await results(0, { staleIfError: "1m" }), await results(0, { staleIfError: "15s" })]).toEqual(["a", "nothingThere"]);
       await store.advance(300_000);
       expect(await results()).toBe("nothingThere");
     });
@@ -270,15 +304,16 @@ describe("the last instance", () => {
 });
 
 test.each([
-  ["no answer within 1000 ms", "a"],
-  ["HTTP 503", "nothingThere"],
-])("after a health check with the result %j, calls get %s", async (result, expected) => {
+  ["no answer within 1000 ms", "during", "a"],
+  ["no answer within 1000 ms", "without", "nothingThere"],
+  ["HTTP 503", "during", "nothingThere"],
+])("after a health check with the result %j %s an outage, calls get %s", async (result, when, expected) => {
   await announce("a", { check: { url: "http://a/health", interval: "1s", failAfter: 1 } }, "1d");
   await results();
   checkResult = result;
   await store.runJobs(3_000);
   expect(await store.run(q.services.list("api"))).toMatchObject([{ status: "critical" }]);
-  expect(await results()).toBe(expected);
+  expect(await (when === "during" ? resultsAfterOutage() : results())).toBe(expected);
   await withdraw("a");
   expect(await results(3_000)).toBe("nothingThere");
 });

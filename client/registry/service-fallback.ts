@@ -1,6 +1,7 @@
 /**
- * Keeps trouble with the store from stopping calls. If the list is too old, or has no usable instance, calls go to the instances that have
- * kept working for this process (same-program.ts), unless those were taken out of traffic on purpose.
+ * Keeps an outage of the store from stopping calls. Without a current list, calls go to the instances that have kept working for this process
+ * (same-program.ts). The store's next list is believed, except about instances that it has lost during that outage: whatever has cut off
+ * this process has probably cut them off too.
  */
 import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Instance, type ServiceList, servicePrefix, statusesToPick } from "../../core/recipes/registry/services.ts";
@@ -12,6 +13,8 @@ import { type Call, ProgramEvidence } from "./same-program.ts";
 
 /** By default, an instance is used for this long after a list has first lacked it. The time stands still while no list arrives. */
 const LOST_MS_MAX = 300_000;
+/** Only calls notice an outage. It is taken to include this much time before the first that does, and after the last. */
+const UNNOTICED_MS_MAX = 15_000;
 /** How long a selection is reused, so that the cost of a call does not depend on the number of instances. */
 const SELECTION_MS = 1_000;
 /** How long a call waits for the history: if it would otherwise fail, and if it has instances from an earlier review. */
@@ -41,6 +44,8 @@ export class ServiceFallback {
   /** Of the instances that have been called, by URL. */
   readonly #evidence = new Map<string, ProgramEvidence>();
   #list: DatedList = { instances: [], revision: 0, readAtMs: -Infinity };
+  /** The time since that list for which this process has been without the store. */
+  #outage: { readonly fromMs: number; readonly untilMs: number } | undefined;
   #lost: readonly LostInstance[] = [];
   readonly #selections = new Map<string, Selection>();
   /** How many lists there have been, and how many when the last complete review began. */
@@ -62,9 +67,17 @@ export class ServiceFallback {
     if (call.result === "refused" || call.result === "unreachable") this.#selections.clear();
   }
 
+  /** Records that a call could not reach the store. @param maxAgeMs for how long the caller does not ask the store after a list */
+  missedStore(nowMs: number, maxAgeMs: number): void {
+    this.#outage = { fromMs: this.#outage?.fromMs ?? nowMs - maxAgeMs - UNNOTICED_MS_MAX, untilMs: nowMs + UNNOTICED_MS_MAX };
+  }
+
   /** Records each list that is read. @returns the instances that can still get calls; undefined if they are the same as before */
   update(list: DatedList): readonly Instance[] | undefined {
     const previous = this.#list;
+    // The lists do not tell when an instance has expired, so the outage must cover all the time between them.
+    const wasCutOff = this.#outage !== undefined && this.#outage.fromMs <= previous.readAtMs && list.readAtMs <= this.#outage.untilMs;
+    this.#outage = undefined;
     this.#list = list;
     this.#lists++;
     if (list.instances === previous.instances && this.#lost.length === 0) return undefined;
@@ -78,7 +91,7 @@ export class ServiceFallback {
       return !isReplaced && this.#isSameProgram(instance, listedMs, list.readAtMs);
     };
     const kept = this.#lost.filter((lost) => lost.state !== "excluded" && mayBeLost(lost.instance, lost.listedMs));
-    const added = previous.instances
+    const added = (wasCutOff ? previous.instances : [])
       .filter((instance) => mayBeLost(instance, previous.readAtMs) && hasUsableStatus(instance))
       .map((instance) => new LostInstance(instance, previous.revision, { listedMs: previous.readAtMs, missedMs: list.readAtMs }));
     this.#lost = [...kept, ...added];

@@ -23,8 +23,8 @@ export interface ServiceFetchOptions {
   /** How long the list of instances is cached. Default `2s`. */
   maxAge?: string | undefined;
   /**
-   * How much longer it is used while the store is unreachable, or has lost the instances. Default: `5m`. While the store is unreachable,
-   * instances that keep working are then used without a limit.
+   * How much longer it is used while the store is unreachable, or has lost the instances during that outage. Default: `5m`. While the
+   * store is unreachable, instances that keep working are then used without a limit.
    */
   staleIfError?: string | undefined;
   /**

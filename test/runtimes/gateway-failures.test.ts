@@ -17,7 +17,7 @@ import type { ClockedCall } from "./gateway/clocked-call.ts";
 import { startGateway } from "./gateway/start.ts";
 
 /** Longer than the gateway caches a list, or pauses after a failed read. */
-const REFRESH_MS = 16_000;
+const REFRESH_MS = 6_000;
 
 let store: ServerProcess;
 let link: CutProxy;
@@ -80,10 +80,15 @@ async function beginHeld(method: string, path?: string): Promise<{ readonly resu
   return { result };
 }
 
-/** Ends the lease of an instance, and waits until the gateway uses it as an expired one. */
+/** Ends the lease of an instance while the gateway is without the store, and waits until the gateway uses it as an expired one. */
 async function expire(id: string): Promise<void> {
   const { entries } = await readRegistry(q, servicePrefix(service));
+  link.silence();
+  nowMs += REFRESH_MS;
+  await call();
   await q.store.revoke(entries.get(id)!.lease);
+  link.cut();
+  link.heal();
   const usesOnlyExpired = async (): Promise<boolean> => {
     nowMs += REFRESH_MS;
     return (await results(4)) === id;
