@@ -113,7 +113,7 @@ test("a namespace keeps its deletions through the restore of a backup", async ()
   const events = fill(state, { name: "shop" });
   const chunks = snapshotOf(state);
   const totals = await readSnapshotInto(chunks, (options) => new VersionTotaller(options));
-  const other = await restored(writeSnapshot(renewedSnapshot(totals, new SnapshotCursor(chunks), POSITION, 0), true), inMemory());
+  const other = await restored(writeSnapshot(renewedSnapshot(totals, new SnapshotCursor(chunks), POSITION, { bump: 0 }), true), inMemory());
   expect(watched(other.namespaces()[0]![1])).toEqual(events);
 });
 

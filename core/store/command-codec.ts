@@ -82,6 +82,7 @@ const KINDS = [
   "rules",
   "request",
   "namespaceChange",
+  "raise",
 ] as const;
 const REQUEST_ACTIONS = ["claim", "record", "release", "refuse"] as const;
 const OPERATIONS = ["range", "put", "append", "delete", "txn"] as const;
@@ -205,6 +206,7 @@ function fieldCount(command: StoreCommand, typed: boolean): number {
     case "hashVerify":
       return 3;
     case "compact":
+    case "raise":
     case "hashMark":
     case "auth":
     case "namespaceChange":
@@ -231,6 +233,7 @@ function writeBody(writer: MsgpackWriter, command: StoreCommand, typed: boolean)
     case "txn":
       return writeTxn(writer, command, 0, typed);
     case "compact":
+    case "raise":
       return writer.number(command.revision);
     case "leaseGrant":
       writeLease(writer, command.id);
@@ -480,6 +483,7 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
     case "txn":
       return ofKind(kind, readTxn(reader, 0, typed));
     case "compact":
+    case "raise":
       return { kind, revision: reader.number() };
     case "leaseGrant":
       return { kind, id: readLease(reader), ttlSeconds: reader.number() };

@@ -207,6 +207,8 @@ export type StoreCommand =
   | RequestCommand
   /** Only for the default store. Its proposer checks the permission. Since state-machine version 8. */
   | { readonly kind: "namespaceChange"; readonly change: NamespaceChange }
+  /** Written only by a restore, see runtime-node/snapshot/new-cluster.ts. Raises all stores to at least this revision, without history. */
+  | { readonly kind: "raise"; readonly revision: number }
   /** Sent only by the leader. Raises the state-machine version for later entries, see state-machine-version.ts. Never lowers it. */
   | { readonly kind: "rules"; readonly rules: number };
 

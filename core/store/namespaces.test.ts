@@ -174,3 +174,22 @@ test("raising the revisions of a restored cluster includes deleted names, which 
   log.state.raiseRevision(log.state.revision + 1_000);
   expect(log.apply("a", put("k"), 1)).toMatchObject({ revision: 1_005 });
 });
+
+test("the command raise has the same result on a member that is being read", () => {
+  const [idle, busy] = [new Log(8), new Log(8)];
+  for (const log of [idle, busy]) {
+    for (const name of ["kept", "kept", "deleted"]) log.apply(name, put("k"));
+    log.change({ op: "delete", name: "deleted" });
+  }
+  busy.state.namespace("deleted");
+  const frozen = busy.state.freeze({ clusterId: "1", index: 5, term: 1 });
+  for (const { state } of [idle, busy]) {
+    expect(state.apply({ kind: "raise", revision: 5_000, time: 0 }, { index: 5, term: 1 })).toMatchObject({ ok: true, revision: 5_000 });
+    expect([state.namespace("kept").revision, state.namespace("deleted").revision]).toEqual([5_000, 5_000]);
+    expect(has(state.namespace("kept"), "k")).toBe(true);
+  }
+  expect(() => [...frozen.chunks()]).toThrow("replaces the one that it was sending");
+  frozen.release();
+  busy.state.check();
+  expect(busy.state.hash()).toBe(idle.state.hash());
+});

@@ -225,7 +225,13 @@ export class StateMachine extends StoreReader {
    */
   apply(command: Command, entry: EntryPosition): Outcome {
     assert(entry.index >= this.state.appliedIndex, () => `entry ${entry.index} is applied after entry ${this.state.appliedIndex}`);
-    return this.#applyNext(command, entry);
+    return command.kind === "raise" ? this.#applyRaise(command.revision, entry) : this.#applyNext(command, entry);
+  }
+
+  #applyRaise(floor: number, entry: EntryPosition): Outcome {
+    this.state.appliedIndex = entry.index;
+    this.raiseRevisions({ bump: 0, floor });
+    return { ok: true, revision: this.revision, result: DONE };
   }
 
   /** `apply` without the index check: a namespace restored from another cluster may have a higher applied index. */
@@ -370,6 +376,8 @@ export class StateMachine extends StoreReader {
         return applyV2(command, this.state.clockMs, this.state.v2Context);
       case "namespaceChange":
         return this.#changeNamespace(command.change, entry);
+      case "raise":
+        throw errUnsupported("revisions are raised for all stores at once");
       case "request":
         throw errUnsupported(`the record of a request needs a session and rules ${REQUEST_STATE_VERSION}`);
       case "rules": {
@@ -467,10 +475,12 @@ export class StateMachine extends StoreReader {
     this.raiseRevisions({ bump: revision - this.revision }, transaction);
   }
 
-  /** Like `raiseRevision`, with a rule for all stores. */
+  /** Like `raiseRevision`, with a rule for all stores. Reads and snapshots in progress end, as when a snapshot is installed. */
   raiseRevisions(raise: RevisionRaise, transaction = runDirectly): void {
     this.flush();
-    for (const [, store] of this.namespaces()) store.raiseRevisions(raise);
+    this.state.replacements++;
+    // A store that is only loaded for its readers would keep its revision, unlike on the other members.
+    for (const [name, store] of this.#namespaces.all()) if (!this.#namespaces.forget(name)) store.raiseRevisions(raise);
     this.state.registry.load(raisedRecords(this.state.registry.all(), raise));
     this.within(transaction, () => this.state.versions.raiseRevision(raised(this.revision, raise)));
     this.state.versionsReplaced();

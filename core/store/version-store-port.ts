@@ -268,7 +268,8 @@ export interface VersionStore {
 
   /**
    * Raises the revision without a write and compacts the history. Used after a backup was restored, because revisions that were used before
-   * must not be used again: clients use them as fencing tokens. There must be no pending writes. @param revision at least the current one
+   * must not be used again: clients use them as fencing tokens. There must be no pending writes. What was pinned or frozen must not be
+   * read afterwards. @param revision at least the current one
    */
   raiseRevision(revision: number): void;
 

@@ -4,11 +4,13 @@
  *     20261224T180000Z-cdf818194e3a8c32-5f0c9a7e-r1042.snap.age
  *     time             cluster ID       series   revision
  *
+ * A restored cluster adds the revision of its source, as in `-r179930000001042-from977.snap`.
+ *
  * A series is the backups of one life of a cluster. The cluster ID cannot identify that, because it is derived from flags: a cluster that has
  * lost its disks and starts empty has the same one. So the series is random, and kept on those disks (backup-record.ts).
  */
 import { QuorateError } from "../../core/errors.ts";
-import { BUMP_REVISION_DEFAULT } from "../snapshot/limits.ts";
+import { BUMP_MIN } from "../../core/store/snapshot/restored-revision.ts";
 import type { StoredFile } from "./backup-storage.ts";
 
 export interface BackupName {
@@ -17,25 +19,36 @@ export interface BackupName {
   /** In hexadecimal digits, as is the series. */
   readonly cluster: string;
   readonly series: string;
-  /** Of the default store. */
+  /** The highest of all stores. Before 0.11, that of the default store. */
   readonly revision: number;
+  /** The `revision` of the state from which the cluster was created, unless it was restored before 0.11. */
+  readonly restoredFrom?: number | undefined;
   readonly isEncrypted: boolean;
 }
 
 export interface StoredBackup extends BackupName, StoredFile {}
 
-const NAME = /^(\d{8}T\d{6}Z)-([0-9a-f]{1,16})-([0-9a-f]{8})-r(\d{1,16})\.snap(\.age)?$/;
+const NAME = /^(\d{8}T\d{6}Z)-([0-9a-f]{1,16})-([0-9a-f]{8})-r(\d{1,16})(?:-from(\d{1,16}))?\.snap(\.age)?$/;
 
-export function formatName({ timeMs, cluster, series, revision, isEncrypted }: BackupName): string {
+export function formatName({ timeMs, cluster, series, revision, restoredFrom, isEncrypted }: BackupName): string {
   const time = new Date(timeMs).toISOString().replaceAll(/[-:]|\.\d+/g, "");
-  return `${time}-${cluster}-${series}-r${revision}.snap${isEncrypted ? ".age" : ""}`;
+  const from = restoredFrom === undefined ? "" : `-from${restoredFrom}`;
+  return `${time}-${cluster}-${series}-r${revision}${from}.snap${isEncrypted ? ".age" : ""}`;
 }
 
 /** @returns undefined for any other file */
 export function parseName(name: string): BackupName | undefined {
-  const [, time = "", cluster = "", series = "", revision, age] = NAME.exec(name) ?? [];
+  const [, time = "", cluster = "", series = "", revision, from, age] = NAME.exec(name) ?? [];
   const timeMs = Date.parse(time.replace(/(....)(..)(..)T(..)(..)/, "$1-$2-$3T$4:$5:"));
-  return Number.isNaN(timeMs) ? undefined : { timeMs, cluster, series, revision: Number(revision), isEncrypted: age !== undefined };
+  if (Number.isNaN(timeMs)) return undefined;
+  return {
+    timeMs,
+    cluster,
+    series,
+    revision: Number(revision),
+    ...(from && { restoredFrom: Number(from) }),
+    isEncrypted: age !== undefined,
+  };
 }
 
 /** The backups among some files, oldest first. */
@@ -56,17 +69,21 @@ export function seriesOf(backups: readonly StoredBackup[], series: Series): Stor
   return backups.filter((one) => isSameSeries(one, series)).toSorted((a, b) => b.revision - a.revision || b.timeMs - a.timeMs);
 }
 
-/** Whether a backup is of a restored cluster, and its revision shows that this cluster was not restored from `other` or a later state. */
+/** Whether a backup is of a restored cluster, and only its revision shows that this cluster was not restored from `other` or a later state. */
 export const hasDiverged = (backup: BackupName, other: BackupName): boolean =>
-  backup.cluster !== other.cluster && backup.revision > BUMP_REVISION_DEFAULT && backup.revision < other.revision + BUMP_REVISION_DEFAULT;
+  backup.cluster !== other.cluster &&
+  backup.restoredFrom === undefined &&
+  backup.revision > BUMP_MIN &&
+  backup.revision < other.revision + BUMP_MIN;
 
 /** Whether a series began after an earlier one had ended, and from its last state. Both are sorted newest first. */
 function continues(later: readonly StoredBackup[], earlier: readonly StoredBackup[]): boolean {
   const [first, last] = [later.at(-1)!, earlier[0]!];
-  // Writes to namespaces do not change the revision in a name, so it may fit several states.
+  // Writes to other stores than the busiest do not change the revision in a name, so it may fit several states.
   const isAmbiguous = earlier.some(({ revision, bytes }) => revision === last.revision && bytes !== last.bytes);
   const isLater = earlier.every(({ timeMs }) => timeMs <= first.timeMs);
-  return first.cluster !== last.cluster && first.revision >= last.revision + BUMP_REVISION_DEFAULT && isLater && !isAmbiguous;
+  const { restoredFrom = first.revision - BUMP_MIN } = first;
+  return first.cluster !== last.cluster && restoredFrom >= last.revision && isLater && !isAmbiguous;
 }
 
 /**

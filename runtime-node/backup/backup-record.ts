@@ -4,18 +4,19 @@
  *
  * Losing the record is safe: the next leader starts a new series at once, and leaves the backups of the old one alone.
  */
+import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { replaceFile } from "../../adapters/file-storage/replaced-file.ts";
 import type { MemberFacts } from "../../core/replica/member-facts.ts";
-
-const NAME = "last-backup.json";
+import { BACKUP_RECORD_FILE } from "../snapshot/directory-swap.ts";
 
 export interface BackupRecord {
   /** See `BackupName`. */
   readonly cluster: string;
   readonly series: string;
+  readonly restoredFrom?: number | undefined;
   /** Grows with each change. It decides which of two records is newer, because clocks can be wrong. */
   readonly version: number;
   /** When the state of the last verified backup was captured, in milliseconds since 1970; 0 if there is none. */
@@ -26,6 +27,11 @@ export interface BackupRecord {
   readonly attempts: number;
 }
 
+/** The record of a series without backups. */
+export function newRecord(cluster: string): BackupRecord {
+  return { cluster, series: randomBytes(4).toString("hex"), version: 0, succeededMs: 0, triedMs: 0, attempts: 0 };
+}
+
 /** Adds the record to a member's response to its peers. */
 export const withRecord = (facts: MemberFacts, backup: BackupRecord | undefined): MemberFacts & { readonly backup?: BackupRecord } =>
   backup === undefined ? facts : { ...facts, backup };
@@ -34,19 +40,21 @@ export const withRecord = (facts: MemberFacts, backup: BackupRecord | undefined)
 export const recordIn = (facts: unknown): BackupRecord | undefined => parseRecord((facts as { backup?: unknown } | null)?.backup);
 
 function parseRecord(value: unknown): BackupRecord | undefined {
-  const { cluster, series, version, succeededMs, triedMs, attempts } = (value ?? {}) as BackupRecord;
+  const { cluster, series, restoredFrom, version, succeededMs, triedMs, attempts } = (value ?? {}) as BackupRecord;
   const isValid =
     typeof cluster === "string" &&
     typeof series === "string" &&
     /^[0-9a-f]{1,16}-[0-9a-f]{8}$/.test(`${cluster}-${series}`) &&
-    [version, succeededMs, triedMs, attempts].every((number) => Number.isSafeInteger(number) && number >= 0);
-  return isValid ? { cluster, series, version, succeededMs, triedMs, attempts } : undefined;
+    [restoredFrom ?? 0, version, succeededMs, triedMs, attempts].every((number) => Number.isSafeInteger(number) && number >= 0);
+  return isValid
+    ? { cluster, series, version, succeededMs, triedMs, attempts, ...(restoredFrom !== undefined && { restoredFrom }) }
+    : undefined;
 }
 
 /** @returns undefined if the data directory has no record, or a damaged one */
 export function readRecord(directory: string): BackupRecord | undefined {
   try {
-    return parseRecord(JSON.parse(readFileSync(join(directory, NAME), "utf8")));
+    return parseRecord(JSON.parse(readFileSync(join(directory, BACKUP_RECORD_FILE), "utf8")));
   } catch {
     return undefined;
   }
@@ -54,5 +62,5 @@ export function readRecord(directory: string): BackupRecord | undefined {
 
 /** The record is durable when the promise resolves. */
 export function writeRecord(fileSystem: FileSystem, directory: string, record: BackupRecord): Promise<void> {
-  return replaceFile(fileSystem, `${directory}/${NAME}`, () => `${JSON.stringify(record)}\n`);
+  return replaceFile(fileSystem, `${directory}/${BACKUP_RECORD_FILE}`, () => `${JSON.stringify(record)}\n`);
 }

@@ -6,6 +6,7 @@ import { StateMachine } from "../../core/store/state-machine.ts";
 import { putOf } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { withSavedState } from "../snapshot/open-saved.ts";
+import { statusShown } from "../snapshot/status.ts";
 import { parseName } from "./backup-names.ts";
 import type { BackupRecord } from "./backup-record.ts";
 import { BackupSchedule, type ScheduleOptions } from "./backup-schedule.ts";
@@ -283,4 +284,16 @@ test("an encrypted backup is verified without a private key", async () => {
     await members.hours(1);
   }
   expect([files(), members.running.get("1")!.failures, members.openSnapshots]).toEqual([good, 2, 0]);
+});
+
+test("the revision in a name, and the totals of a backup, include the namespaces", async () => {
+  const members = new Members();
+  const { state } = members;
+  state.apply({ kind: "rules", rules: 8, time: 0 }, { index: 1, term: 1 });
+  for (const index of [2, 3]) state.apply({ kind: "namespace", name: "a", command: putOf(`k${index}`, "v"), time: 0 }, { index, term: 1 });
+  await members.running.get("1")!.tick();
+  const [name] = readdirSync(dir);
+  expect(parseName(name!)).toMatchObject({ revision: 3 });
+  const shown = await withSavedState(join(dir, name!), { hashCheck: "ifThere" }, statusShown);
+  expect(shown.json()).toMatchObject({ revision: 3, totalKey: 2 });
 });

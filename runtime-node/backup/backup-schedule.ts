@@ -4,7 +4,6 @@
  * Invariants: a backup is deleted only if it belongs to this cluster's series (backup-names.ts), and only after a newer one has been verified.
  * The time of the next backup follows from the shared record (backup-record.ts), so restarts and elections do not move it.
  */
-import { randomBytes } from "node:crypto";
 import type { BackupStats } from "../../adapters/prometheus/backup-metrics.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
@@ -12,7 +11,7 @@ import { errorMessage } from "../../core/is-error.ts";
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { type StoredBackup, backupsAmong, formatName, hasDiverged, isSameSeries, parseName, seriesOf } from "./backup-names.ts";
-import type { BackupRecord } from "./backup-record.ts";
+import { type BackupRecord, newRecord } from "./backup-record.ts";
 import { type BackupStorage, PART_SUFFIX } from "./backup-storage.ts";
 import type { FileCipher } from "./encryption.ts";
 import { storeBackup } from "./store-backup.ts";
@@ -29,7 +28,7 @@ const DISCARD_MS = 2_000;
 export interface ScheduleOptions {
   readonly member: Pick<Replica, "clusterId" | "memberId" | "readBarrier" | "snapshot"> & {
     status(): { readonly leaderId: string };
-    readonly store: Pick<Replica["store"], "revision" | "alarms">;
+    readonly store: Pick<Replica["store"], "highestRevision" | "alarms">;
   };
   readonly storage: BackupStorage;
   /** Undefined: no encryption. */
@@ -64,7 +63,7 @@ export class BackupSchedule implements BackupStats {
     this.#record = options.record;
   }
 
-  /** Undefined until this cluster has attempted a backup. After `--force-new-cluster`, the data directory has that of the old cluster. */
+  /** Undefined until this cluster has attempted a backup or was restored. The data directory may have the record of an earlier cluster. */
   get record(): BackupRecord | undefined {
     return this.#record?.cluster === this.#cluster ? this.#record : undefined;
   }
@@ -121,7 +120,7 @@ export class BackupSchedule implements BackupStats {
     await this.#poll();
     if (this.#stopped.signal.aborted || !this.#isLeader || !this.#isDue) return;
     const { signal } = (this.#attempt = new AbortController());
-    const previous = this.record ?? { cluster: this.#cluster, series: newSeries(), version: 0, succeededMs: 0, triedMs: 0, attempts: 0 };
+    const previous = this.record ?? newRecord(this.#cluster);
     // Saved first, so that a member that crashes during a backup does not begin another at each start.
     await this.#adopt({ ...previous, version: previous.version + 1, triedMs: clock.wallMs(), attempts: previous.attempts + 1 });
     try {
@@ -165,7 +164,7 @@ export class BackupSchedule implements BackupStats {
       throw new QuorateError("dataLoss", "corrupt", "the alarm CORRUPT is active, and a damaged state must not replace good backups");
     await this.#checkSeries(earlier);
 
-    const [timeMs, { revision }] = [clock.wallMs(), member.store];
+    const [timeMs, revision] = [clock.wallMs(), member.store.highestRevision()];
     const name = formatName({ ...this.#record!, timeMs, revision, isEncrypted: newCipher !== undefined });
     if (earlier.some((one) => one.name === name))
       throw new QuorateError("alreadyExists", "exists", `${storage.locate(name)} already exists and is not overwritten`);
@@ -192,8 +191,8 @@ export class BackupSchedule implements BackupStats {
   async #checkSeries(earlier: readonly StoredBackup[]): Promise<void> {
     const { member, storage, log } = this.#options;
     const [newest] = seriesOf(earlier, this.#record!);
-    const hasGoneBack = newest !== undefined && newest.revision > member.store.revision;
-    if (hasGoneBack) await this.#change({ series: newSeries() });
+    const hasGoneBack = newest !== undefined && newest.revision > member.store.highestRevision();
+    if (hasGoneBack) await this.#change({ series: newRecord(this.#cluster).series });
     const other = earlier.findLast((one) => one.cluster === this.#cluster);
     if (other === undefined || (newest !== undefined && !hasGoneBack)) return;
     if (hasGoneBack || this.succeededMs === 0)
@@ -219,8 +218,6 @@ export class BackupSchedule implements BackupStats {
     this.#unverified.clear();
   }
 }
-
-const newSeries = (): string => randomBytes(4).toString("hex");
 
 /** All chunks of an iterator from which the first has been taken. */
 async function* resumed(first: IteratorResult<Uint8Array>, rest: AsyncIterator<Uint8Array>): AsyncIterable<Uint8Array> {

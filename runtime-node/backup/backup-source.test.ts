@@ -96,6 +96,7 @@ test.each([
   ["has overtaken the old one without a restore", { cluster: "b", revision: 900 }, 30],
   ["has the same ID", { revision: 2_000_000 }, 30],
   ["was restored from an earlier backup", { cluster: "b", revision: 1_000_010 }, 30],
+  ["names an earlier backup as its source", { cluster: "b", revision: 180_000_000_000_000, restoredFrom: 10 }, 30],
   ["ran at the same time", { cluster: "b", revision: 2_000_000 }, 15],
 ])("no backup is chosen if the latest cluster %s", async (_, name, firstHour) => {
   add(10, plain);
@@ -112,6 +113,12 @@ test("a chain of restores is followed, but not two restores of one backup", asyn
   expect((await read(store)).notices).toEqual([expect.stringContaining("skipping the backups of earlier clusters"), `using ${last}`]);
   add(40, plain, { cluster: "d", revision: 2_000_015 });
   await expect(read(store)).rejects.toMatchObject({ reason: "conflict", message: expect.stringContaining(last) as string });
+});
+
+test("a cluster is followed if it names the last backup as its source", async () => {
+  add(10, plain);
+  const last = add(20, plain, { cluster: "b", revision: 180_000_000_000_000, restoredFrom: 10 });
+  expect((await read(store)).notices.at(-1)).toBe(`using ${last}`);
 });
 
 test("no backup is chosen if a cluster may come from either of two that differ only in their namespaces", async () => {

@@ -11,6 +11,7 @@ import { onTick } from "../process/ticker.ts";
 import { DRILL_FILE } from "../snapshot/directory-swap.ts";
 import { clock } from "../timing.ts";
 import { openBackupDirectory } from "./backup-directory.ts";
+import { backupsAmong } from "./backup-names.ts";
 import { type BackupRecord, readRecord, recordIn, writeRecord } from "./backup-record.ts";
 import { BackupSchedule } from "./backup-schedule.ts";
 import type { BackupStorage } from "./backup-storage.ts";
@@ -18,6 +19,7 @@ import { parseBucketUrl } from "./bucket-url.ts";
 
 const TICK_MS = 200;
 const PEER_TIMEOUT_MS = 1_000;
+const FIND_TIMEOUT_MS = 10_000;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -66,6 +68,16 @@ export async function prepareBackups(
     });
     return schedule;
   };
+}
+
+/**
+ * The path or URL of the newest backup in `--backup-to`.
+ * @returns undefined if there is none, or if they cannot be listed. `prepareBackups` reports that
+ */
+export async function findBackup(settings: Settings, environment: Environment): Promise<string | undefined> {
+  const storage = await openStorage(settings, environment);
+  const newest = backupsAmong(await storage.list(AbortSignal.timeout(FIND_TIMEOUT_MS)).catch(() => [])).at(-1);
+  return newest && storage.locate(newest.name);
 }
 
 async function openStorage(settings: Settings, environment: Environment): Promise<BackupStorage> {

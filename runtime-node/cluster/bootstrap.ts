@@ -20,6 +20,8 @@ export interface BootstrapOptions {
   readonly peerUrls: readonly string[];
   /** Fetches the member list from a peer. @throws if it does not respond */
   readonly fetchMembers: (url: string) => Promise<JoinResponse>;
+  /** See empty-start.ts. Default: there is none. */
+  readonly findEarlierData?: () => Promise<QuorateError | undefined>;
   readonly newDiskId: () => string;
   readonly sleep: (ms: number) => Promise<void>;
   readonly onNotice: (message: string, details: Record<string, unknown>) => void;
@@ -66,7 +68,11 @@ async function found(options: BootstrapOptions, known: Identity | null): Promise
     );
   }
   const others = initialCluster.filter((one) => one.name !== name).flatMap(({ peerUrls }) => peerUrls);
+  // Before the others are asked, because they may start and write their first backup in between.
+  const refusal = known === null ? await options.findEarlierData?.() : undefined;
   const responses = await askFounders(others, clusterId, options.fetchMembers, ADVICE_IF_EMPTY);
+  // A founder that starts late gets its data from those that run.
+  if (refusal !== undefined && responses.length === 0) throw refusal;
   if (known === null) refuseSecondBootstrap(responses, memberId);
   return { identity: known ?? { clusterId, memberId, diskId: options.newDiskId() }, founding, joinIndex: 0, bootstrapPeers: [] };
 }
@@ -218,7 +224,7 @@ async function fetchFromAnyPeer(options: BootstrapOptions): Promise<JoinResponse
 }
 
 /** The valid members in a received list. */
-function membersIn({ members }: JoinResponse): ConsensusMember[] {
+export function membersIn({ members }: JoinResponse): ConsensusMember[] {
   return members.filter((value): value is ConsensusMember => {
     const { id, meta } = (value ?? {}) as { id?: unknown; meta?: { peerUrls?: unknown } };
     return typeof id === "string" && Array.isArray(meta?.peerUrls) && meta.peerUrls.every((url) => typeof url === "string");

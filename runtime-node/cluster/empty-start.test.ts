@@ -3,20 +3,18 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { readSettings } from "../config/config.ts";
-import { emptyStartLines } from "./empty-start.ts";
+import { findEarlierData } from "./empty-start.ts";
 
-function logOf(environment: Record<string, string>): string[] {
-  return emptyStartLines(readSettings({}, environment), environment).map(({ level, message }) => `${level}: ${message}`);
-}
+const signOf = async (environment: Record<string, string>) => (await findEarlierData(readSettings({}, environment), environment))?.message;
 
-test("an empty start names a member's data in a subdirectory or in the default directory", () => {
+test("a member's data in a subdirectory or in the default directory prevents an empty start", async () => {
   const parent = tempDir("empty-start");
   const [used, other] = [join(parent, "used"), join(parent, "other")];
-  mkdirSync(used);
+  for (const directory of [used, other]) mkdirSync(directory);
   writeFileSync(join(used, "identity"), "");
-  const named = [expect.stringContaining(`but ${used} has a member's data`)];
-  expect(logOf({ QUORATE_DATA_DIR: parent })).toEqual(named);
-  expect(logOf({ QUORATE_DATA_DIR: other, QUORATE_DEFAULT_DATA_DIR: used })).toEqual(named);
-  expect(logOf({ QUORATE_DEFAULT_DATA_DIR: used })).toEqual([]);
-  expect(logOf({ QUORATE_DATA_DIR: other })).toEqual([expect.stringMatching(/^info: .* starts empty/)]);
+  const named = `but ${used} has a member's data`;
+  expect(await signOf({ QUORATE_DATA_DIR: parent })).toContain(named);
+  expect(await signOf({ QUORATE_DATA_DIR: other, QUORATE_DEFAULT_DATA_DIR: used })).toContain(named);
+  expect(await signOf({ QUORATE_DEFAULT_DATA_DIR: used })).toBeUndefined();
+  expect(await signOf({ QUORATE_DATA_DIR: other })).toBeUndefined();
 });

@@ -1,12 +1,16 @@
 /** The Raft consensus of this member, with its log and its connections to the others. */
+import { resolve } from "node:path";
 import { DEFAULT_LIMITS, type Limits } from "../../core/raft/limits.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
 import { type BootstrapOptions, bootstrapMember, refuseRestoredAlone, refuseSecondCluster } from "./bootstrap.ts";
+import { clearRefusedStart, findEarlierData } from "./empty-start.ts";
+import { FormerPeers } from "./former-peers.ts";
 import { refuseOtherCluster } from "./join-with-data.ts";
 import { peerLog } from "./peer-log.ts";
 import { peerTransport } from "./peer-transport.ts";
 import { initialCluster } from "../config/config.ts";
+import { MemberFileSystem } from "../member-files.ts";
 import { type Logger, logCallback } from "../observability/logger.ts";
 import type { Settings } from "../config/settings.ts";
 import type { MemberTls } from "../tls/member-tls.ts";
@@ -23,13 +27,25 @@ function logLimitsOf(bytes: number): Pick<Limits, "logCacheBytes" | "maxUncommit
   };
 }
 
+export interface OwnConsensus {
+  readonly consensus: RaftConsensus;
+  readonly transport: ReturnType<typeof peerTransport>;
+  /** Call it after the start. @throws QuorateError if the member must not serve */
+  readonly checkFounders: () => Promise<void>;
+  /** Call it with the error of a failed start, after the storage is closed. */
+  readonly cleanUpAfter: (error: unknown) => Promise<void>;
+  /** Resolves if the member must stop, see former-peers.ts. */
+  readonly mustStop: Promise<Error>;
+}
+
 export function consensusOf(
   settings: Settings,
   storage: LogStorage,
   logger: Logger,
   peers: { readonly tls: MemberTls | undefined; readonly connectionsMax: number; readonly logBytes: number },
   rootPassword: string | undefined,
-): { consensus: RaftConsensus; transport: ReturnType<typeof peerTransport>; checkFounders: () => Promise<void> } {
+): OwnConsensus {
+  const directory = resolve(settings["data-dir"]);
   const identity = {
     clusterId: () => consensus.identity.clusterId,
     id: () => consensus.identity.memberId,
@@ -43,8 +59,15 @@ export function consensusOf(
     settings,
     identity,
     peerLog(onNotice, () => clock.monotonicMs()),
-    peers,
+    { ...peers, onCaller: (caller) => void formerPeers.onCaller(caller) },
   );
+  const self = {
+    name: settings.name,
+    peerUrls: settings["initial-advertise-peer-urls"],
+    fetchMembers: (url: string) => transport.fetchMembers(url),
+    sleep: sleepMs,
+  };
+  let refusal: Error | undefined;
   const electionTicks = Math.round(settings["election-timeout"] / settings["heartbeat-interval"]);
   let wasEmpty = false;
   const consensus: RaftConsensus = new RaftConsensus({
@@ -58,26 +81,34 @@ export function consensusOf(
       const bootstrap: BootstrapOptions = {
         state: settings["initial-cluster-state"],
         initialCluster: initialCluster(settings),
-        name: settings.name,
+        ...self,
         token: settings["initial-cluster-token"],
-        peerUrls: settings["initial-advertise-peer-urls"],
-        fetchMembers: (url) => transport.fetchMembers(url),
+        findEarlierData: async () => (refusal = await findEarlierData(settings, process.env)),
         newDiskId: randomId,
-        sleep: sleepMs,
         onNotice: (message, details) => logger.info(details, message),
       };
-      if (settings.join === undefined) return bootstrapMember(bootstrap, known);
-      const { joinCluster } = await import("./join.ts"); // it loads the client, which other starts do not need
-      return joinCluster({ settings, bootstrap, peers, rootPassword, logger }, known);
+      // join.ts loads the client, which other starts do not need.
+      const beginning = await (settings.join === undefined
+        ? bootstrapMember(bootstrap, known)
+        : (await import("./join.ts")).joinCluster({ settings, bootstrap, peers, rootPassword, logger }, known));
+      if (beginning.founding.length > 0) formerPeers.watch();
+      return beginning;
     },
     onRepairs: (repairs) => repairs.forEach((repair) => logger.warn(repair)),
     onNotice,
   });
+  let onFound: (error: Error) => void = () => {};
+  const mustStop = new Promise<Error>((settle) => (onFound = settle));
+  const formerPeers: FormerPeers = new FormerPeers({ ...self, directory, consensus, onFound });
+  const cleanUpAfter = async (error: unknown): Promise<void> => {
+    if (refusal !== undefined && error === refusal) await clearRefusedStart(new MemberFileSystem(), directory);
+  };
   const checkFounders = async (): Promise<void> => {
     if (wasEmpty) return; // `bootstrapMember` has just asked them
+    await formerPeers.recheck();
     refuseRestoredAlone(consensus.members(), initialCluster(settings));
-    await refuseSecondCluster(consensus.identity, consensus.members(), (url) => transport.fetchMembers(url));
+    await refuseSecondCluster(consensus.identity, consensus.members(), self.fetchMembers);
     await refuseOtherCluster({ settings, rootPassword, logger }, consensus);
   };
-  return { consensus, transport, checkFounders };
+  return { consensus, transport, checkFounders, cleanUpAfter, mustStop };
 }

@@ -12,15 +12,18 @@ export interface ClusterJobs {
   readonly notices: string[];
 }
 
-/** @param label identifies the restore, and is the same on all members */
-export function planClusterJobs(saved: SavedState, isCopy: boolean, label: string): ClusterJobs {
+/**
+ * Pauses all jobs, because nothing shows whether the original still runs: a copy may even have the same addresses, such as localhost.
+ * @param label identifies the restore, and is the same on all members
+ */
+export function planClusterJobs(saved: SavedState, label: string): ClusterJobs {
   const plan: ClusterJobs = { commands: [], notices: [] };
   for (const { name, generation, keys } of [
     { name: DEFAULT_NAMESPACE, generation: 0, keys: saved.newest(RECIPE_KEYS.key) },
     ...saved.newestOfNamespaces(RECIPE_KEYS.key),
   ]) {
     const store = saved.namespaces.get(name) ?? saved;
-    const jobs = planRestoredJobs(keys, { revision: store.header.revision, isCopy });
+    const jobs = planRestoredJobs(keys, { revision: store.header.revision, isCopy: true });
     const notice = describeJobs(name, jobs);
     if (notice !== undefined) plan.notices.push(notice);
     const { time, auth, ...writes } = restoreCommandOf(jobs, store.auth);

@@ -17,6 +17,8 @@ import { ConfigError } from "../config/config-error.ts";
 export const DRILL_FILE = "restored-for-drill";
 /** Left by releases 0.9 and 0.10, and usually empty; see config/ignored-settings.ts. */
 export const IGNORED_SETTINGS_FILE = "ignored-settings";
+/** See backup/backup-record.ts. */
+export const BACKUP_RECORD_FILE = "last-backup.json";
 /** The files of a member in the order in which they are moved; see file-log-storage.ts. */
 export const MEMBER_FILES: readonly string[] = [
   IGNORED_SETTINGS_FILE,
@@ -25,6 +27,7 @@ export const MEMBER_FILES: readonly string[] = [
   "origin",
   "origin.tmp",
   DRILL_FILE,
+  BACKUP_RECORD_FILE,
   "identity.tmp",
   IDENTITY_NAME,
 ];

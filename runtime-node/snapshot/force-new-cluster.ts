@@ -28,10 +28,10 @@ import type { Config } from "../../core/raft/types.ts";
 import { parseMemberMeta } from "../../core/replica/consensus-port.ts";
 import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts";
 import { decodeCommand } from "../../core/store/command-codec.ts";
+import { raiseByClock } from "../../core/store/snapshot/restored-revision.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { clusterIdOf } from "../cluster/ids.ts";
 import { NEW_CLUSTER_FOLDER, moveMemberFiles, removeTree, renameDurably, whileLocked } from "./directory-swap.ts";
-import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, resetForNewCluster, snapshotOf, writeNewMember } from "./new-cluster.ts";
 import { randomId } from "../../adapters/web-platform/host.ts";
 
@@ -44,7 +44,7 @@ export interface ForceNewClusterOptions {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly fileSystem: FileSystem;
-  /** Default `BUMP_REVISION_DEFAULT`. */
+  /** Amount to add to the revision. Default: see `raiseByClock`. */
   readonly bumpRevision?: number;
 }
 
@@ -122,7 +122,11 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
   if (config === null || isAlone(config, memberId)) return { kind: "alone", clusterId: clusterIdBefore };
 
   await refuseSecondTime(dataPath);
-  const revision = resetForNewCluster(state, options.bumpRevision ?? BUMP_REVISION_DEFAULT);
+  const restoredFrom = state.highestRevision();
+  const revision = resetForNewCluster(
+    state,
+    options.bumpRevision === undefined ? raiseByClock(Date.now()) : { bump: options.bumpRevision },
+  );
   const clusterId = clusterIdOf([memberId, clusterIdBefore, randomId()]);
   const hadBudget = Object.values(config.meta).some((meta) => parseMemberMeta(meta).foundedAt !== undefined);
   const kept = await whileLocked(fileSystem, dataPath, async () => {
@@ -133,6 +137,7 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
         identity: { clusterId, memberId, diskId: randomId() },
         members: [{ id: memberId, meta: { name, peerUrls, clientUrls: [], predatesBudget: hadBudget ? undefined : true } }],
         snapshot: (position) => snapshotOf(state, position),
+        restoredFrom,
         fileSystem,
       });
       await fileSystem.makeDirectory(join(part, KEPT + BigInt(clusterIdBefore).toString(16)));

@@ -21,6 +21,6 @@ test("namespaces are also reset for the new cluster: alarms are cleared and revi
   apply(put);
   apply({ kind: "alarm", action: "activate", alarm: { memberId: "1", alarm: "nospace" } });
   expect(apply(put).ok).toBe(false);
-  expect(resetForNewCluster(state, 1_000)).toEqual({ revisionBefore: 1, revisionAfter: 1_001 });
+  expect(resetForNewCluster(state, { bump: 1_000 })).toEqual({ revisionBefore: 1, revisionAfter: 1_001 });
   expect(apply(put)).toMatchObject({ ok: true, revision: 1_003 });
 });

@@ -58,13 +58,14 @@ function bytesOf(state: StateMachine, write?: StateWriter): Buffer {
 
 /** @param whole loads the same state into memory */
 async function expectSame(saved: SavedState, whole: () => Promise<StateMachine>, what: string): Promise<void> {
-  for (const bump of [0, 1_000]) {
+  for (const raise of [{ bump: 0 }, { bump: 1_000 }, { bump: 1_000, floor: 180_000_000_000_000 }]) {
     const state = await whole();
     expect([saved.header.hash, saved.header.revision, saved.keyCount], what).toEqual([state.hash(), state.revision, state.keyCount()]);
-    resetForNewCluster(state, bump);
+    expect(saved.highestRevision, what).toBe(state.highestRevision());
+    resetForNewCluster(state, raise);
     const expected = Buffer.concat([...snapshotOf(state, POSITION, (source) => writeSnapshot(source, true))]);
-    const renewed = Buffer.concat([...saved.renewed(POSITION, bump)]);
-    expect(renewed.equals(expected), `${what}, raised by ${bump}`).toBe(true);
+    const renewed = Buffer.concat([...saved.renewed(POSITION, raise)]);
+    expect(renewed.equals(expected), `${what}, raised by ${JSON.stringify(raise)}`).toBe(true);
     await new StateMachine({ quotaBytes: 1e9 }).restore(Readable.from([renewed]));
   }
 }
@@ -139,7 +140,7 @@ test.each(Object.entries(SOURCES))("streaming restore of %s whose namespaces eac
   const original = stateWith(["one", "two"], puts);
   const saved = await save(original);
   const restored = new StateMachine({ quotaBytes: 1e9 });
-  await restored.restore(Readable.from([Buffer.concat([...saved.renewed(POSITION, 0)])]));
+  await restored.restore(Readable.from([Buffer.concat([...saved.renewed(POSITION, { bump: 0 })])]));
   const contentOf = (state: StateMachine) => state.namespaces().map(([name, within]) => [name, within.keyCount(), within.hash()]);
   expect(contentOf(restored)).toEqual(contentOf(original));
 });

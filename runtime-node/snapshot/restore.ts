@@ -5,7 +5,7 @@
  * IDs are derived from peer URLs and token as in etcd (ids.ts), but the hash of the backup and all flags that affect the state are added to
  * the token. So the new cluster never has the ID of the old one, and the members of the two never communicate. Members restored from
  * different files or with different flags do not communicate either, instead of becoming replicas that differ. Restoring a file twice in
- * the same way gives the same IDs; use another token to separate a second attempt from a first one that has already run.
+ * the same way can give the same IDs; use another token to separate a second attempt from a first one that has already run.
  */
 import { existsSync, lstatSync, readlinkSync } from "node:fs";
 import { readdir, rmdir, writeFile } from "node:fs/promises";
@@ -14,6 +14,7 @@ import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
 import { sha256 } from "../../core/bytes/digest.ts";
 import { QuorateError } from "../../core/errors.ts";
+import { raiseByClock } from "../../core/store/snapshot/restored-revision.ts";
 import { type SourceOptions, withPlainBackup } from "../backup/backup-source.ts";
 import { clusterIdOf, memberIdOf } from "../cluster/ids.ts";
 import { type NamedMember, sameUrls } from "../cluster/initial-cluster.ts";
@@ -31,7 +32,6 @@ import {
   removeTree,
   whileLocked,
 } from "./directory-swap.ts";
-import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import { type RevisionChange, raisedRevision, writeNewMember } from "./new-cluster.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
@@ -55,13 +55,13 @@ export interface RestoreOptions extends Omit<SourceOptions, "scratch"> {
   /** The variable or line that has provided a setting, for messages. Default: its flag. */
   readonly sources?: ReadonlyMap<SettingName, string>;
   /**
-   * Amount to add to the revision; 0 keeps revision and history. Default: `BUMP_REVISION_DEFAULT`, but 0 for etcd data, which is usually
+   * Amount to add to the revision; 0 keeps revision and history. Default: see `raiseByClock`, but 0 for etcd data, which is usually
    * migrated after writes have stopped. etcd's own restore has the same default.
    */
   readonly bumpRevision: number | undefined;
   /** Accept an etcd snapshot whose trailing hash is missing or wrong. */
   readonly skipHashCheck?: boolean | undefined;
-  /** Pause the jobs of all stores, and write no scheduled backups. */
+  /** Write no scheduled backups. */
   readonly drill?: boolean | undefined;
   readonly fileSystem: FileSystem;
 }
@@ -75,6 +75,10 @@ export interface Restored extends RevisionChange {
   readonly clusterIdBefore: string;
   /** Names of the namespaces that were restored with the default store. */
   readonly namespaces: readonly string[];
+  /** Whether the clock has decided the revision. With several members, the cluster continues at that of its first leader. */
+  readonly isRaisedByClock: boolean;
+  /** What the operator must know about the jobs, at most one line for each store. */
+  readonly jobNotices: readonly string[];
 }
 
 /**
@@ -157,11 +161,21 @@ async function clear(directory: string): Promise<void> {
 async function restoreInto(directory: string, saved: SavedState, self: NamedMember, options: RestoreOptions): Promise<Restored> {
   const { initialCluster, fileSystem } = options;
   const { header, contentHash, isOfEtcd } = saved;
-  const bumpRevision = options.bumpRevision ?? (isOfEtcd ? 0 : BUMP_REVISION_DEFAULT);
-  const change = raisedRevision(header.revision, bumpRevision);
+  const bump = options.bumpRevision ?? (isOfEtcd ? 0 : undefined);
+  const raise = bump === undefined ? raiseByClock(Date.now()) : { bump };
+  const change = raisedRevision(header.revision, raise);
+  // The snapshots of several members must be equal, so they agree on the floor later.
+  const proposedFloor = initialCluster.length > 1 ? raise.floor : undefined;
+  const inSnapshot = proposedFloor === undefined ? raise : { bump: raise.bump };
 
-  const inputs = [options.token, contentHash, bumpRevision, formatMembers(initialCluster), ...(options.drill === true ? ["drill"] : [])];
-  const { commands, notices } = planClusterJobs(saved, options.drill === true, await sha256(inputs.join("\n")));
+  const inputs = [
+    options.token,
+    contentHash,
+    bump ?? `floor ${inSnapshot.floor ?? "proposed"}`,
+    formatMembers(initialCluster),
+    ...(options.drill === true ? ["drill"] : []),
+  ];
+  const { commands, notices } = planClusterJobs(saved, await sha256(inputs.join("\n")));
   const token = [...inputs, ...commands.map((command) => JSON.stringify(command))].join("\n");
   const members = initialCluster.map(({ name: called, peerUrls }) => ({
     id: memberIdOf(peerUrls, token),
@@ -175,14 +189,24 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
     directory: from,
     identity: { clusterId, memberId, diskId: randomId() },
     members,
-    snapshot: (position) => saved.renewed(position, bumpRevision),
+    snapshot: (position) => saved.renewed(position, inSnapshot),
     commands,
+    proposedFloor,
+    restoredFrom: saved.highestRevision,
     fileSystem,
   });
   if (options.drill === true) await writeDrillFile(from);
   await moveMemberFiles(fileSystem, { from, directory });
-  for (const notice of notices) options.onNotice?.(notice);
-  return { directory, clusterId, memberId, clusterIdBefore: header.clusterId, namespaces: [...saved.namespaces.keys()], ...change };
+  return {
+    directory,
+    clusterId,
+    memberId,
+    clusterIdBefore: header.clusterId,
+    namespaces: [...saved.namespaces.keys()],
+    isRaisedByClock: bump === undefined,
+    jobNotices: notices,
+    ...change,
+  };
 }
 
 /** @param source may be in the directory, because a container often has no other volume */

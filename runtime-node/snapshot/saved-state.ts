@@ -6,6 +6,7 @@ import type { ReadVersion } from "../../core/store/mvcc/version.ts";
 import type { NamespaceLimits } from "../../core/store/namespace-limits.ts";
 import { newestOf, startingAt, unpacked } from "../../core/store/packed-version.ts";
 import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
+import type { RevisionRaise } from "../../core/store/snapshot/restored-revision.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPosition } from "../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable } from "../../core/store/state-storage-port.ts";
@@ -29,9 +30,11 @@ export interface NamespaceKeys {
 export interface SavedState extends SavedFile {
   readonly header: SnapshotHeader;
   readonly keyCount: number;
+  /** See `StateMachine.highestRevision`. */
+  readonly highestRevision: number;
   readonly auth: Pick<AuthView, "enabled" | "revision" | "user" | "userNames" | "role" | "roleNames" | "tokenKey">;
   readonly leases: Pick<LeaseTable, "get">;
-  /** The state of each namespace, in the order of their names. The other fields describe only the default store. */
+  /** The state of each namespace, in the order of their names. Apart from `highestRevision`, the other fields describe only the default store. */
   readonly namespaces: ReadonlyMap<string, SavedState>;
   /** For a namespace: the limits that an administrator had set, if any. */
   readonly limits?: NamespaceLimits | undefined;
@@ -45,9 +48,8 @@ export interface SavedState extends SavedFile {
   /**
    * The first snapshot of a new cluster with this state. Key versions are copied regardless of the state-machine version, because a new
    * cluster adopts the latest one immediately. Call it once; the file must still be open.
-   * @param bump see `renewedSnapshot`
    */
-  renewed(position: SnapshotPosition, bump: number): Iterable<Uint8Array>;
+  renewed(position: SnapshotPosition, raise: RevisionRaise): Iterable<Uint8Array>;
   /** This state with its history, in the format of a backup but without the checksum. The file must still be open. */
   snapshot(): Iterable<Uint8Array>;
 }
@@ -63,6 +65,10 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
     ...file,
     header: totals.header,
     keyCount: totals.versions.keyCount,
+    highestRevision: [
+      ...Array.from(totals.namespaces.values(), ({ header }) => header.revision),
+      ...(totals.registry ?? []).map(({ nextRevision }) => nextRevision),
+    ].reduce((highest, one) => Math.max(highest, one), totals.header.revision),
     auth,
     leases: totals.leases,
     namespaces: new Map(
@@ -81,7 +87,7 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
         keys: newestIn(all.within(name), first),
       }));
     },
-    snapshot: () => writeSnapshot(renewedSnapshot(totals, rows(), totals.header, 0)),
-    renewed: (position, bump) => writeSnapshot(renewedSnapshot(totals, rows(), position, bump), true),
+    snapshot: () => writeSnapshot(renewedSnapshot(totals, rows(), totals.header, { bump: 0 })),
+    renewed: (position, raise) => writeSnapshot(renewedSnapshot(totals, rows(), position, raise), true),
   };
 }

@@ -23,7 +23,6 @@ import { ConfigError } from "../config/config-error.ts";
 import type { ResolvedSettings, SettingInputs } from "../config/config.ts";
 import type { Settings } from "../config/settings.ts";
 import { printError } from "../visible-text.ts";
-import { BUMP_REVISION_DEFAULT } from "./limits.ts";
 import type { Restored } from "./restore.ts";
 import { humanBytes, listShown, namespaceTotals, statusShown } from "./status.ts";
 
@@ -153,7 +152,7 @@ function restoreCommand(): Command {
   const command = newCommand("restore", "create the data directory of a member from a backup, as the start of a new cluster");
   command.argument("<file>", SAVED);
   command.withNotes(
-    "Settings come from flags, variables and the settings file, as for quorate serve. Existing data is never overwritten. All namespaces of the backup are restored. To restore one namespace into a running cluster, use quorate namespace restore.",
+    "Settings come from flags, variables and the settings file, as for quorate serve. Existing data is never overwritten. All namespaces of the backup are restored, with their jobs paused until quorate jobs resume. To restore one namespace into a running cluster, use quorate namespace restore.",
   );
   command.option("--config-file <FILE>", "settings file of the member, which has the flags below (QUORATE_CONFIG_FILE)");
   command.option("--data-dir <DIR>", "data directory of the member; must be empty or not exist", "quorate.data");
@@ -168,13 +167,10 @@ function restoreCommand(): Command {
   command.addOption(
     new Option(
       "--bump-revision <N>",
-      `amount to add to the revision, more than the writes since the backup; 0 keeps the history (default: ${BUMP_REVISION_DEFAULT}; 0 for the data of an etcd)`,
+      "amount to add to the revision; 0 keeps the history (default: enough that no fencing token repeats; 0 for the data of an etcd)",
     ).argParser(parseWhole),
   );
-  command.option(
-    "--drill",
-    "restore a copy that writes no backups, with its schedules, subscriptions, push targets and health checks paused",
-  );
+  command.option("--drill", "restore a copy that writes no scheduled backups");
   command.option(
     "--if-founder",
     "for members with --join: restore only the first in --initial-cluster, once all others report that they are empty",
@@ -235,6 +231,7 @@ async function restore(command: Command, file: string): Promise<void> {
   console.log([...report(restored, members, flags), ...advice].join("\n"));
   printWarnings(targetWarnings(restored.directory, inputs));
   if (flags.drill === true && listed !== undefined) printWarnings(drillWarnings(members, sources.get("initial-cluster")!));
+  printWarnings(restored.jobNotices);
 }
 
 function printWarnings(warnings: readonly string[]): void {
@@ -303,17 +300,21 @@ function startAdvice(directory: string, { configFile }: RestoreFlags, { settings
 
 function report(restored: Restored, members: readonly NamedMember[], flags: RestoreFlags): string[] {
   const names = members.map(({ name }) => name).join(", ");
-  const { revisionBefore, revisionAfter } = restored;
+  const { revisionBefore, revisionAfter, isRaisedByClock } = restored;
   const history = revisionAfter === revisionBefore ? "with its history" : `raised from ${revisionBefore}; older revisions are compacted`;
   const before = restored.clusterIdBefore === "0" ? "" : ` (cluster of the backup: ${hexId(restored.clusterIdBefore)})`;
   return [
     `Restored into ${restored.directory}`,
     `Member ${hexId(restored.memberId)} of the new cluster ${hexId(restored.clusterId)}${before}`,
-    `Revision ${revisionAfter}, ${history}`,
+    `Revision ${isRaisedByClock && members.length > 1 ? "about " : ""}${revisionAfter}, ${history}`,
     members.length > 1
       ? `Members: ${names}`
       : `Members: only ${names}. Others must join it: restoring them like this creates separate clusters`,
-    `Fencing tokens can repeat if more than ${revisionAfter - revisionBefore} writes followed this backup, or if an earlier restore has served clients since it was made. In that case, restore with a larger --bump-revision`,
+    ...(isRaisedByClock
+      ? []
+      : [
+          `Fencing tokens can repeat if more than ${revisionAfter - revisionBefore} writes followed this backup, or if an earlier restore has served clients since it was made. In that case, restore with a larger --bump-revision`,
+        ]),
     ...(restored.namespaces.length === 0
       ? []
       : [`Namespaces: ${restored.namespaces.join(", ")}. Members serve them if --namespaces is set`]),

@@ -12,6 +12,7 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
     ...file,
     header: { clusterId: "0", index: 0, term: 0, revision, compactedRevision, clockMs, rules, hash: state.hash() },
     keyCount: state.keyCount(),
+    highestRevision: state.highestRevision(),
     auth,
     leases,
     namespaces: new Map(state.namespaces().map(([name, within]) => [name, savedInMemory(file, within)])),
@@ -21,8 +22,8 @@ export function savedInMemory(file: SavedFile, state: StateMachine): SavedState 
         .namespaces()
         .map(([name, within]) => ({ name, generation: within.state.parent!.generation, keys: savedInMemory(file, within).newest(first) })),
     snapshot: () => snapshotOf(state, { clusterId: "0", index: 0, term: 0 }, (source) => writeSnapshot(source)),
-    renewed(position, bump) {
-      resetForNewCluster(state, bump);
+    renewed(position, raise) {
+      resetForNewCluster(state, raise);
       return snapshotOf(state, position, (source) => writeSnapshot(source, true));
     },
   };

@@ -3,14 +3,16 @@ import type { StoredBackup } from "../backup/backup-names.ts";
 import type { Shown } from "../cli/output/printer.ts";
 import type { SavedState } from "./saved-state.ts";
 
-/** The four columns of etcdctl, followed by index, term and cluster ID of the backup. */
+/** The four columns of etcdctl, followed by index, term and cluster ID of the backup. Revision and keys cover all its stores. */
 export function statusShown({
   header,
-  keyCount: totalKey,
+  keyCount,
+  highestRevision: revision,
   bytes,
   namespaces,
-}: Pick<SavedState, "header" | "keyCount" | "bytes" | "namespaces">): Shown {
-  const { hash, revision, index, term, clusterId } = header;
+}: Pick<SavedState, "header" | "keyCount" | "highestRevision" | "bytes" | "namespaces">): Shown {
+  const { hash, index, term, clusterId } = header;
+  const totalKey = [...namespaces.values()].reduce((sum, one) => sum + one.keyCount, keyCount);
   const cells = [
     hash.toString(16),
     String(revision),
@@ -45,7 +47,7 @@ export function statusShown({
   };
 }
 
-/** The totals of each namespace, which those of the default store do not include. */
+/** The totals of each namespace. */
 export function namespaceTotals({ namespaces }: Pick<SavedState, "namespaces">): { name: string; revision: number; totalKey: number }[] {
   return [...namespaces].map(([name, { header, keyCount }]) => ({ name, revision: header.revision, totalKey: keyCount }));
 }

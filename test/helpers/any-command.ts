@@ -75,7 +75,7 @@ const bodies = fc.oneof(
   typed(fc.record({ kind: fc.constant("append"), ...append })),
   fc.record({ kind: fc.constant("delete"), ...remove }),
   txn.map((request) => ({ kind: "txn", ...request })),
-  fc.record({ kind: fc.constant("compact"), revision: number }),
+  fc.record({ kind: fc.constantFrom("compact", "raise"), revision: number }),
   fc.record({ kind: fc.constant("leaseGrant"), id: lease, ttlSeconds: number }),
   fc.record({ kind: fc.constant("leaseRevoke"), id: lease, term: number }),
   fc.record({ kind: fc.constant("leaseCheckpoint"), remainingMs: fc.array(fc.tuple(lease, number), { maxLength: 20 }), term: number }),

@@ -659,13 +659,11 @@ export class MemoryVersionStore implements StateVersions {
   }
 
   raiseRevision(revision: number): void {
-    assert(
-      this.#pendingRefs.length === 0 && this.#pins + this.#held.size === 0,
-      () => "cannot raise the revision while writes are pending or history is pinned",
-    );
+    assert(this.#pendingRefs.length === 0, () => "cannot raise the revision while writes are pending");
     assert(revision >= this.#revision, () => `cannot lower the revision from ${this.#revision} to ${revision}`);
     if (this.#compacted < this.#revision) this.compact(this.#revision);
-    const isFreed = this.compactStep(Infinity);
+    this.#held.clear();
+    const isFreed = this.#compactor.step(Infinity, this.#compacted);
     assert(isFreed, () => `the history before revision ${revision} is still there, and would never be freed`);
     this.#revision = this.#compacted = revision;
     this.#parts = { ...this.#parts, log: new RevisionLog(revision + 1) };

@@ -8,6 +8,7 @@ import { VersionStream } from "../mvcc/version-stream.ts";
 import type { VersionTotals } from "../mvcc/version-totals.ts";
 import { raisedRecords } from "../namespace-registry.ts";
 import { type PackedVersion, newestOf } from "../packed-version.ts";
+import { type RevisionRaise, raised } from "./restored-revision.ts";
 import { snapshotHash } from "./snapshot-reader.ts";
 import type { SnapshotContent, SnapshotPosition, SnapshotState } from "./snapshot.ts";
 
@@ -27,24 +28,24 @@ export interface SavedRows {
 /**
  * Returns the content of the new snapshot. Alarms are left out, because they concern members and disks of the old cluster.
  * @param position the first entry of the new log
- * @param bump how much higher the revisions are, after which the history is compacted; 0 keeps revisions and history
+ * @param raise gives the new revisions, up to which the history is compacted
  */
 export function renewedSnapshot(
   saved: SavedTotals,
   rows: SavedRows,
   position: SnapshotPosition,
-  bump: number,
+  raise: RevisionRaise,
 ): SnapshotContent & { readonly hash: number } {
   const { versions: totals, leases, sessions, auth, namespaces } = saved;
-  const revision = saved.header.revision + bump;
-  const isWhole = bump === 0;
+  const revision = raised(saved.header.revision, raise);
+  const isWhole = revision === saved.header.revision;
   const header = { ...saved.header, revision, compactedRevision: isWhole ? saved.header.compactedRevision : revision };
   const { compactedRevision, clockMs, rules } = header;
   const within = [...namespaces].map(
-    ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...position, index: state.header.index }, bump)] as const,
+    ([name, state]) => [name, renewedSnapshot(state, rows.within(name), { ...position, index: state.header.index }, raise)] as const,
   );
   const hashes = within.map(([name, { hash }]) => [name, hash] as const);
-  const registry = raisedRecords(saved.registry ?? [], { bump });
+  const registry = raisedRecords(saved.registry ?? [], raise);
   return {
     position,
     versions: new VersionStream({

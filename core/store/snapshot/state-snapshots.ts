@@ -36,18 +36,19 @@ export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(s
 export function freezeState(state: StoreState, position: SnapshotPosition): FrozenState {
   const frozen: FrozenVersions[] = [];
   const source = sourceOf(state, position, frozen);
+  const { replacements } = state;
   return {
-    chunks: (write = writeReadable) => unlessReplaced(state, write(source)),
+    chunks: (write = writeReadable) => unlessReplaced(state, replacements, write(source)),
     release: () => frozen.forEach((versions) => versions.release()),
   };
 }
 
 /** Throws if the state is replaced meanwhile, because the chunks would mix two states. */
-function* unlessReplaced(state: StoreState, chunks: Iterable<Uint8Array>): Generator<Uint8Array, void, void> {
-  const before = state.replacements;
+function* unlessReplaced(state: StoreState, before: number, chunks: Iterable<Uint8Array>): Generator<Uint8Array, void, void> {
+  if (state.replacements !== before) throw errStateReplaced();
   for (const chunk of chunks) {
-    if (state.replacements !== before) throw errStateReplaced();
     yield chunk;
+    if (state.replacements !== before) throw errStateReplaced();
   }
 }
 
