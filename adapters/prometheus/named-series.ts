@@ -7,7 +7,7 @@ export const NAMED_SERIES_MAX = 500;
 /** The series of one thing. */
 export type Sample = readonly [labels: Labels, value: number];
 
-/** The default store gets a namespace too, so that `--hide-namespace-metrics` also hides its names. */
+/** The default store gets a namespace too, because that label hides a series from strangers. */
 export const namespaceLabel = (namespace: string | undefined): string => namespace ?? "default";
 
 /**

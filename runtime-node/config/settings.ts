@@ -187,7 +187,7 @@ const SETTINGS = {
     "hide-namespace-metrics": flag()
       .default(false)
       .describe(
-        "Leave the metrics of single namespaces out of /metrics on client addresses, so that tenants do not see each other. --listen-metrics-urls still serves them.",
+        "Leave names out of /metrics on client addresses even while authentication is off. --listen-metrics-urls still serves them.",
       ),
     "trusted-issuers": nested(trustedIssuers, "a list of issuers, each with issuer, audience and rules")
       .optional()

@@ -1,4 +1,5 @@
 /** TLS of a client listener: the server's certificates, whether clients need one, and which clients are refused. */
+import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { GuardedTls } from "../../adapters/node-tls/certificate-guard.ts";
@@ -36,6 +37,11 @@ export class ListenerTls implements GuardedTls {
   /** Options for the next connection. The same object as long as the files are unchanged. */
   current(): SecureContextOptions {
     return this.#source.current();
+  }
+
+  /** The authorities for the certificates of clients. */
+  authorities(): readonly X509Certificate[] {
+    return this.#source.authorities();
   }
 
   /** See `TlsSource.expiries`. */

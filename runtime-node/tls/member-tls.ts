@@ -1,4 +1,5 @@
 /** TLS between members: their certificates, and which ones are accepted. */
+import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
@@ -37,6 +38,11 @@ export class MemberTls implements PeerTls {
   asClient(): SecureContextOptions {
     this.refresh(); // `refuse` uses the lists of the other source
     return this.#client.current();
+  }
+
+  /** The authorities for the certificates of members. */
+  authorities(): readonly X509Certificate[] {
+    return this.#source.authorities();
   }
 
   /** See `TlsSource.expiries`. */

@@ -3,6 +3,7 @@
  * applies to the next connection, and open ones continue. If the new files are invalid, or would break connections that the previous ones
  * allow, the previous ones stay in use. That is logged once, and reported with the expiries.
  */
+import type { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
@@ -56,6 +57,11 @@ export class TlsSource {
   current(): SecureContextOptions {
     this.refresh();
     return this.#material.options;
+  }
+
+  /** The authorities in use. */
+  authorities(): readonly X509Certificate[] {
+    return this.#material.authorities;
   }
 
   /** When the certificates that the next connection would use expire. The first entry also says why changed files are not in use. */

@@ -236,7 +236,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect((await admin("namespace list -w table")).stdout).toMatch(isNode ? /failing .* 1 dead letter/ : /failing .* not checked/);
     if (!isNode) return;
     expect((await admin("doctor")).stdout).toContain("warning namespace failing: 1 dead letter");
-    const metrics = async () => (await fetch(`${server.url}/metrics`)).text();
+    const metrics = async () => (await fetch(`${server.url}/metrics`, { headers: { authorization: `Basic ${btoa("root:pw")}` } })).text();
     expect(await metrics()).toContain('quorate_dead_letters{namespace="failing"} 1');
     expect(await metrics()).toContain('quorate_queue_dead_letters{name="mail",namespace="failing"} 1');
     await send(env, "queues/mail/dead", "DELETE");

@@ -107,7 +107,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await linesOf(admin("doctor"), /edge/)).toEqual(["warning service edge: has only 1 of 2 required instances"]);
     if (isNode) {
       expect((await admin("doctor", "")).stdout).toMatch(/^warning +namespace shop: 1 service with too few instances/m);
-      expect(await (await fetch(`${server.url}/metrics`)).text()).toContain(
+      expect(await (await fetch(`${server.url}/metrics`, { headers: { authorization: `Basic ${btoa("root:pw")}` } })).text()).toContain(
         'quorate_service_instances_missing{name="edge",namespace="shop"} 1',
       );
     }
@@ -190,11 +190,11 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     });
   });
 
-  test("service register says when the store does not run its check, and names a wrong flag", async () => {
-    const running = await register("cache main 127.0.0.1 --check tcp://cache.invalid:1");
-    await expect
-      .poll(() => running.output())
-      .toMatch(/cache\/main is not known to be checked, because checks of cache.invalid:1 are not allowed/);
+  test("service register fails if the store would not run its check, and names a wrong flag", async () => {
+    expect(await admin("service register cache main 127.0.0.1 --check tcp://cache.invalid:1")).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("cache.invalid:1 is not"),
+    });
     for (const [flags, message] of [
       ["--check /health", "--check must be http://"],
       ["--check-interval 5s", "need --check URL"],

@@ -1,7 +1,9 @@
 /** The metrics of namespaces: who can see them, and what remains of a deleted one. */
 import { expect, onTestFinished, test } from "vitest";
 import { freePort } from "../helpers/free-port.ts";
+import { StoreAt } from "../helpers/namespace-lab.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
+import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
 test("with --hide-namespace-metrics, only the metrics address names the namespaces", async () => {
@@ -15,6 +17,31 @@ test("with --hide-namespace-metrics, only the metrics address names the namespac
   const page = await pageAt(server.url);
   expect(page).toContain("etcd_server_has_leader 1");
   expect(page).not.toContain("tenant-one");
+});
+
+test("with authentication, only administrators and the metrics address get names", async () => {
+  const [monitoring, dataDir] = [`http://127.0.0.1:${await freePort()}`, tempDir("metrics")];
+  const flags = ["--namespaces", "*", "--listen-metrics-urls", monitoring];
+  const server = await startQuorate({ dataDir, flags, env: { ETCD_ROOT_PASSWORD: "pw" }, waitReady: false });
+  onTestFinished(() => server.stop());
+  const as = (login: string): Record<string, string> => ({ authorization: `Basic ${btoa(login)}` });
+  const write = (): Promise<boolean> =>
+    fetch(`${server.url}/ns/tenant-one/v1/kv/a`, { method: "PUT", body: "1", headers: as("root:pw") }).then(
+      ({ ok }) => ok,
+      () => false,
+    );
+  await untilTrue(write, { what: () => "the namespace exists" });
+  await (await new StoreAt(server.url).as("root", "pw")).v3("auth/user/add", { name: "ann", password: "pw" });
+  const pageAt = async (url: string, headers = {}): Promise<string> => (await fetch(`${url}/metrics`, { headers })).text();
+  for (const page of [await pageAt(monitoring), await pageAt(server.url, as("root:pw"))]) {
+    expect(page).toContain('quorate_namespace_keys{namespace="tenant-one"} 1');
+    expect(page).toContain(dataDir);
+  }
+  for (const headers of [{}, as("ann:pw"), as("root:wrong")]) {
+    const page = await pageAt(server.url, headers);
+    expect(page).toMatch(/^quorate_disk_free_bytes\{name="\w+"\} \d/m);
+    for (const name of ["tenant-one", dataDir, "quorate_namespace_keys "]) expect(page).not.toContain(name);
+  }
 });
 
 test("no counter decreases when a namespace is deleted", async () => {

@@ -41,7 +41,8 @@ async function deploy(name: string): Promise<Route> {
   return routes.get(name)!;
 }
 
-const readPage = async (): Promise<string> => (await fetch(`${store.url}/metrics`)).text();
+const readPage = async (): Promise<string> =>
+  (await fetch(`${store.url}/metrics`, { headers: { authorization: `Basic ${btoa("root:pw")}` } })).text();
 
 /** The alerts that fire on the metrics of the member and of one app. */
 async function alertsIn({ name }: App, minutes?: number): Promise<Alert[]> {

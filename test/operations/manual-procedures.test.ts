@@ -42,7 +42,7 @@ const run = (line: string): Promise<string> => mustRun({ ...site, operatorUrl: c
 
 /** @returns undefined if the member does not answer */
 function pageAt(url: string): Promise<string | undefined> {
-  return fetch(`${url}/metrics`).then(
+  return fetch(`${url}/metrics`, { headers: { authorization: `Basic ${btoa("root:pw")}` } }).then(
     (reply) => reply.text(),
     () => undefined,
   );

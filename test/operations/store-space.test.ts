@@ -83,7 +83,7 @@ test("an administrator of the cluster learns that history fills a namespace, but
   const { space } = await reportOf(server.origin, signIn("root"));
   const history = { what: "history", advice: `An administrator can delete it: \`quorate compact --endpoints URL/ns/${NAMESPACE}\`.` };
   expect(space).toMatchObject([{ namespace: NAMESPACE, state: "warning", parts: [history, { what: "other keys" }] }]);
-  const metrics = await (await fetch(`${server.origin}/metrics`)).text();
+  const metrics = await (await fetch(`${server.origin}/metrics`, { headers: signIn("root") })).text();
   expect(metrics).toContain(`quorate_namespace_idempotency_bytes{namespace="${NAMESPACE}"} 0`);
 });
 

@@ -90,6 +90,9 @@ function metricsRoute(metrics: Metrics): Route {
     method: "*", // as in etcd
     path: "/metrics",
     kind: "unary",
-    handle: async ({ method }) => ({ status: 200, headers, body: method === "HEAD" ? EMPTY : utf8Encode(await metrics.render()) }),
+    handle: async (request) => {
+      const body = request.method === "HEAD" ? EMPTY : utf8Encode(await metrics.render(request));
+      return { status: 200, headers, body };
+    },
   };
 }
