@@ -16,7 +16,7 @@ import { isUnknown } from "../../../client/outcome.ts";
 import { idempotencyHeader } from "../../../client/wire/request-id.ts";
 import { v1Wire } from "../../../client/wire/v1.ts";
 import type { Call, HttpWire } from "../../../client/wire/wire.ts";
-import { QuorateError, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
+import { QuorateError, errConnectionLost, errNoLeader, errTimeout, isQuorateError } from "../../../core/errors.ts";
 import { printError } from "../../visible-text.ts";
 import { PORTS, choosePorts } from "./choose-ports.ts";
 import { notingCreatedNamespace } from "./created-namespaces.ts";
@@ -34,6 +34,7 @@ export interface Header {
 export interface CallOptions {
   /** The request is idempotent, so it is retried when its outcome is unknown. */
   readonly repeatable?: boolean;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -87,13 +88,19 @@ export class Cluster {
     return new Client(store, host);
   }
 
-  /** Whether any endpoint serves the v1 API. An etcd does not. */
+  /** Whether the store serves the v1 API. An etcd does not. @throws QuorateError if no endpoint gives an answer that tells */
   async servesV1(): Promise<boolean> {
-    const requests = this.settings.endpoints.map((endpoint) => this.headAt(endpoint, "/v1/openapi.json"));
-    return Promise.any(requests).then(
-      ({ ok }) => ok,
-      () => false,
-    );
+    const requests = this.settings.endpoints.map(async (endpoint) => {
+      const url = this.#urlOf(endpoint);
+      const { ok, status } = await this.headAt(endpoint, "/v1/openapi.json").catch((error: unknown) => {
+        throw errConnectionLost(url, (error as Error).message);
+      });
+      if (status >= 500 || status === 408 || status === 429) throw errConnectionLost(url, `unexpected response ${status}`);
+      return ok;
+    });
+    return Promise.any(requests).catch((error: unknown) => {
+      throw (error as AggregateError).errors[0];
+    });
   }
 
   /** Calls one of etcd's methods at any endpoint. @param path below /v3/ @throws QuorateError */
@@ -129,9 +136,9 @@ export class Cluster {
     return endpoint === undefined ? this.call(local, message, options) : this.callAt(endpoint, local, message, options);
   }
 
-  /** Sends a GET request without credentials to one endpoint. @returns the response, whatever its status is */
-  getAt(endpoint: string, path: string): Promise<Response> {
-    return this.#net.fetch(`${this.#urlOf(endpoint)}${path}`, { signal: AbortSignal.timeout(this.settings.commandTimeoutMs) });
+  /** Sends a GET request to one endpoint, without signing in. @returns the response, whatever its status is */
+  getAt(endpoint: string, path: string, headers: Record<string, string> = {}): Promise<Response> {
+    return this.#net.fetch(`${this.#urlOf(endpoint)}${path}`, { headers, signal: AbortSignal.timeout(this.settings.commandTimeoutMs) });
   }
 
   /** Sends a HEAD request to one endpoint. @returns the response, whatever its status is */
@@ -206,10 +213,10 @@ export class Cluster {
     this.#net.close();
   }
 
-  async #call<T>(store: HttpStore, path: string, message: object, { repeatable = false, signal }: CallOptions): Promise<T> {
+  async #call<T>(store: HttpStore, path: string, message: object, { repeatable = false, headers = {}, signal }: CallOptions): Promise<T> {
     const decode = (body: string): T => JSON.parse(body) as T;
     try {
-      return await store.call({ method: "POST", path: `/v3/${path}`, body: JSON.stringify(message), repeatable, decode }, signal);
+      return await store.call({ method: "POST", path: `/v3/${path}`, body: JSON.stringify(message), headers, repeatable, decode }, signal);
     } catch (error) {
       if (repeatable || !isUnknown(error)) throw error;
       // The request was not retried, so it may or may not have been applied.

@@ -85,7 +85,8 @@ async function reportsOf(
 export async function missingReports(cluster: Cluster, { statuses, failures }: Views): Promise<Finding[]> {
   const missing = statuses.filter((one) => "reply" in one && failures.has(one.endpoint));
   if (missing.length === 0) return [];
-  if (!(await cluster.servesV1()))
+  // Only a store that is known to have no v1 API is excused.
+  if (!(await cluster.servesV1().catch(() => true)))
     return [{ what: "cluster", state: "warning", found: "not checked beyond the given endpoints, which do not serve the v1 API" }];
   return missing.map(({ endpoint }) => ({
     what: `cluster at ${endpoint}`,

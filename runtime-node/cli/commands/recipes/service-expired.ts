@@ -16,10 +16,9 @@ const PATH = "/v1/expired-services";
 
 /**
  * Reads the records of the services that the caller may read.
- * @returns undefined for etcd or a release before 0.8, which have none
+ * @returns undefined for a release before 0.8, which has none
  */
 export async function readRecords(cluster: Cluster): Promise<ServiceRecords | undefined> {
-  if (!(await cluster.servesV1())) return undefined;
   try {
     return await cluster.v1<ServiceRecords>("GET", PATH);
   } catch (error) {
