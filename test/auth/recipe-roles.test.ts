@@ -160,6 +160,9 @@ describe("listings", () => {
       "schedules:mine:read",
     );
     expect(Object.keys((await done(token, "GET /v1/services"))["services"] as object)).toEqual(["mine"]);
+    for (const name of ["missing", "hidden"]) await done(root, `PUT /v1/required-services/${name}`);
+    const { services } = (await done(token, "GET /v1/services?format=traefik"))["http"] as { services: object };
+    expect(Object.keys(services)).toEqual(["mine", "missing"]);
     expect(await done(token, "GET /v1/schedules")).toMatchObject([{ name: "mine" }]);
     expect(await done(token, "GET /v1/subscriptions")).toEqual([]);
     const client = connect({ url, token });

@@ -7,7 +7,7 @@ import { isName, kindPrefix, nameOfSegment } from "../../recipes/names.ts";
 import { keysUnder } from "../../recipes/requests.ts";
 import type { KeyRange } from "../../store/command.ts";
 import type { StoreView } from "../../store/store-view.ts";
-import { type Activity, PAUSE_MS_MAX, extend, extendByStream, newActivity } from "./activity.ts";
+import { type Activity, PAUSE_MS_MAX, extend, extendByStream, isSustained, newActivity } from "./activity.ts";
 import { type CallerName, type ServiceCaller, lastCallers } from "./service-callers.ts";
 
 const PREFIX = kindPrefix("services");
@@ -60,9 +60,12 @@ export class ServiceRequests {
     if (this.#unknown.has(segment)) this.#begin(segment, 0, true);
   }
 
-  /** Forgets the requests for a service that an operator has removed, because they may have been the operator's own. */
+  /** Forgets the requests for a service that an operator has removed if they are so few that they may have been the operator's own. */
   restart(segment: Bytes, nowMs: number): void {
-    for (const names of [this.#known, this.#unknown]) if (names.has(segment)) names.set(segment, newActivity(nowMs));
+    for (const names of [this.#known, this.#unknown]) {
+      const activity = names.get(segment);
+      if (activity !== undefined && !isSustained(activity, nowMs)) names.set(segment, newActivity(nowMs));
+    }
   }
 
   /** Forgets the services that are no longer requested, and returns the others. */

@@ -55,15 +55,19 @@ export class DocumentedCluster {
 
   /** @param path service and instance, such as `web/i1` */
   async register(path: string, instance: object): Promise<void> {
-    await this.#send(`${path}?ttl=1h`, { method: "PUT", body: JSON.stringify(instance) });
+    await this.#send(`services/${path}?ttl=1h`, { method: "PUT", body: JSON.stringify(instance) });
   }
 
   async remove(path: string): Promise<void> {
-    await this.#send(path, { method: "DELETE" });
+    await this.#send(`services/${path}`, { method: "DELETE" });
+  }
+
+  async require(service: string): Promise<void> {
+    await this.#send(`required-services/${service}`, { method: "PUT" });
   }
 
   async #send(path: string, request: RequestInit): Promise<void> {
-    const reply = await fetch(`${this.cluster.urls[2]}/v1/services/${path}`, { ...request, headers: AS_ROOT });
+    const reply = await fetch(`${this.cluster.urls[2]}/v1/${path}`, { ...request, headers: AS_ROOT });
     expect(reply.ok, await reply.text()).toBe(true);
   }
 }

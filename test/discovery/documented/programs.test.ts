@@ -119,9 +119,9 @@ test("Prometheus may read both lists with the documented credentials", async () 
 });
 
 describe.skipIf(skipped("traefik"))(`Traefik${skipped("traefik")}`, () => {
-  async function traefik(service: string): Promise<{ readonly port: number; readonly what: () => string }> {
+  async function traefik(service: string, otherRouters = ""): Promise<{ readonly port: number; readonly what: () => string }> {
     const port = await freePort();
-    const routers = written("routers.yaml", snippet("web@http").replace("web@http", `${service}@http`));
+    const routers = written("routers.yaml", snippet("web@http").replace("web@http", `${service}@http`).trimEnd() + otherRouters);
     const local = `entryPoints: { web: { address: "127.0.0.1:${port}" } }\nglobal: { checkNewVersion: false, sendAnonymousUsage: false }\n`;
     const config = written("traefik.yaml", store.configured("providers:").replace("routers.yaml", routers) + local);
     const program = started("traefik", [`--configFile=${config}`]);
@@ -134,6 +134,19 @@ describe.skipIf(skipped("traefik"))(`Traefik${skipped("traefik")}`, () => {
     await untilTrue(async () => (await ask(port)) === "small", { what });
     // Traefik schedules with floating-point deadlines, so one request may fall on either side of the count.
     expect([4, 5, 6].map((small) => ({ large: 50 - small, small }))).toContainEqual(await shares(port, 50));
+  });
+
+  test("responds with 503 for a required service without instances, instead of using another router", async () => {
+    await instance("front", "page");
+    await store.require("orders");
+    const { port, what } = await traefik("front", "\n    orders: { rule: PathPrefix(`/orders`), service: orders@http }\n");
+    await untilTrue(async () => (await ask(port)) === "page", { what });
+    expect(await ask(port, "/orders")).toBe("503");
+    await instance("orders", "order");
+    await untilTrue(async () => (await ask(port, "/orders")) === "order", { what });
+    await store.remove("orders/order");
+    await untilTrue(async () => (await ask(port, "/orders")) !== "order", { what });
+    expect(await ask(port, "/orders")).toBe("503");
   });
 
   test("keeps the host and path of an instance that is registered by URL", async () => {

@@ -42,6 +42,11 @@ export class ServiceLosses {
     return this.#lostAtMs.has(segment);
   }
 
+  /** The services that have had an instance, as far as the history was read. */
+  segments(): Iterable<Bytes> {
+    return this.#lostAtMs.keys();
+  }
+
   /** For a service without a usable instance, this is since when it has had none. */
   lostAtMs(segment: Bytes): number | undefined {
     return this.#lostAtMs.get(segment);

@@ -143,6 +143,14 @@ test("an operator who looks, removes an expired service and looks again is no ou
   expect(await findings()).toEqual(["down orders removed"]);
 });
 
+test.each(["?id=a", ""])("removing expired instances%s does not end an outage", async (query) => {
+  for (const id of ["a", "b"]) await register(`orders/${id}`, "2s");
+  await store.advance(3_000);
+  await keepAsking(5, 5_000);
+  await send("DELETE", `expired-services/orders${query}`);
+  expect(await findings()).toEqual([expect.stringMatching(/^down orders/)]);
+});
+
 test("after scaling to zero, the time counts from the first request that finds no instance", async () => {
   await register("orders/a");
   await keepAsking(10, 5_000);
