@@ -42,13 +42,7 @@ import { type AnnounceOptions, type AnnouncedService, announceService, withdrawS
 import { type RequireServiceOptions, requireService, retireService, stopRequiringService } from "./registry/service-statements.ts";
 import { type ServiceFetchOptions, serviceFetch } from "./registry/service-fetch.ts";
 import { registerService } from "./registry/services.ts";
-import {
-  type PickInstanceOptions,
-  type ServiceFilter,
-  type ServiceInfo,
-  listServices,
-  watchServices,
-} from "../core/recipes/registry/services.ts";
+import { type PickInstanceOptions, type ServiceFilter, listServices, watchServices } from "../core/recipes/registry/services.ts";
 import { type RunScheduleOptions, type Schedule, deleteSchedule, readSchedule } from "../core/recipes/queues/schedule.ts";
 import { listSchedules } from "./operations/listings.ts";
 import { pauseSchedule, putSchedule, resumeSchedule, runSchedule, scheduleStatus } from "./queues/schedule.ts";
@@ -201,7 +195,7 @@ export class FullClient extends Client {
   /** Service discovery: registers, lists and watches the instances of services. */
   get services() {
     return {
-      register: (name: string, id: string, info: ServiceInfo, options?: RegistrationOptions) =>
+      register: (name: string, id: string, info: AnnouncedService, options?: RegistrationOptions) =>
         registerService(this, name, id, info, options),
       announce: (name: string, id: string, info: AnnouncedService, options?: AnnounceOptions) =>
         announceService(this, name, id, info, options),

@@ -10,7 +10,7 @@ import { serverOf } from "../operations/operation.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
-import { warnAboutAddress } from "./address-warning.ts";
+import { checkHealthCheck } from "./health-check.ts";
 
 /** An instance, known by its `http` or `https` URL, or by its address. With a URL, a path is enough as the URL of its check. */
 export type AnnouncedService = ServiceInfo | (Omit<ServiceInfo, "address" | "port" | "scheme"> & { url: string });
@@ -50,7 +50,7 @@ export async function announceService(
   options: AnnounceOptions = {},
 ): Promise<Announcement> {
   refuseUnknown("services.announce", options, ["force", ...REGISTRATION_OPTIONS]);
-  warnAboutAddress(info);
+  checkHealthCheck(info.check);
   const { ttl = UNLIMITED_TTL, secret, force, signal } = options;
   const ttlSeconds = holdTtlSeconds(ttl, UNLIMITED_TTL);
   const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });

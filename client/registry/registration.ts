@@ -1,7 +1,7 @@
 /**
- * A registry entry that renews itself. If its session is lost, for example in a network outage, it continues on a new one. Unlike with a
- * lock, this is safe: the ID stays the same, and only its owner can have it. If another client takes over the ID, as registry.ts describes,
- * the earlier registration is lost.
+ * A registry entry that renews itself. If its session is lost, for example in a network outage, it continues on the same lease if the store
+ * still has that, and otherwise on a new one. Unlike with a lock, this is safe: the ID stays the same, and only its owner can have it. If
+ * another client takes over the ID, as registry.ts describes, the earlier registration is lost.
  *
  * | State      | Begins                               | Signals that fire | Writes                                           |
  * | ---------- | ------------------------------------ | ----------------- | ------------------------------------------------ |
@@ -9,22 +9,22 @@
  * | lost       | when another client has taken the ID | `lost`, `ended`   | none in the background                           |
  * | leaving    | with `leave` or `undo`, from either  | `ended`           | those in progress for a moment; then the removal |
  */
-import { type QuorateError, errSessionLost, isReason } from "../../core/errors.ts";
+import { type QuorateError, errBadField, errSessionLost, isReason } from "../../core/errors.ts";
 import { REFUSED_MS, keepTrying } from "../../core/recipes/background-work.ts";
 import { CLEAN_UP, cleanUp, removeEventually } from "../../core/recipes/clean-up.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, holdTtlSeconds } from "../../core/recipes/durations.ts";
+import { whyNotAField } from "../../core/recipes/registry/option-names.ts";
 import type { RegisterOptions, Registered } from "../../core/recipes/registry/registration.ts";
 import { isTransient, isUnknown, withRetries, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { oneKey } from "../../core/recipes/requests.ts";
 import { type Value, randomSecret, registryKey } from "../../core/recipes/registry/registry.ts";
 import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
-import { type Session, finished, randomLease } from "../../core/recipes/session/session.ts";
+import { Session, finished, randomLease } from "../../core/recipes/session/session.ts";
 import { undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import { type Expected, untilEvent } from "../../core/recipes/until-event.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { operationStore } from "../operations/operation.ts";
-import { warnOnce } from "../warnings.ts";
 import { type Target, UnansweredWrites, deleteEntry, mayTakeEffect, putEntry } from "./registration-requests.ts";
 
 /** How long a program that stops waits for the store. */
@@ -90,10 +90,7 @@ export class Registration {
   ): Promise<Registration> {
     const target = { ...at, secret: secret ?? randomSecret(context) };
     registryKey(at.prefix, at.id); // reports an invalid ID before anything is sent
-    for (const option of ["ttl", "secret"]) {
-      if (value[option] !== undefined)
-        warnOnce(`"${option}" is published as data and has no effect: pass it in the options, which follow the fields`);
-    }
+    for (const option of ["ttl", "secret"]) if (value[option] !== undefined) throw errBadField(option, whyNotAField(option));
     const id = randomLease(context);
     const unanswered = new UnansweredWrites();
     try {
@@ -240,6 +237,7 @@ export class Registration {
     const { signal } = this.#stopWrites;
     signal.throwIfAborted();
     await this.#unanswered.cancelEarlierValues(signal);
+    if (this.#session.over.aborted && this.#nextLease === undefined) await this.#resumeSession(signal);
     const session = this.#session.over.aborted ? undefined : this.#session;
     if (!session) this.#nextLease ??= randomLease(this.#context);
     try {
@@ -250,6 +248,15 @@ export class Registration {
     } catch (error) {
       if (isReason(error, "conflict")) this.#lose(error);
       throw error;
+    }
+  }
+
+  /** A lease outlasts an outage of the store, and a store that is full grants no new one. */
+  async #resumeSession(signal: AbortSignal): Promise<void> {
+    try {
+      this.#session = await Session.resume(this.#context, this.#session.id, signal);
+    } catch (error) {
+      if (signal.aborted || !isReason(error, "sessionLost")) throw error;
     }
   }
 

@@ -1,11 +1,13 @@
 /** Instances of services, which register, change and leave with one request each. See core/recipes/registry/services.ts. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
-import { type ServiceInfo, checkService, servicePrefix } from "../../core/recipes/registry/services.ts";
+import { checkService } from "../../core/recipes/registry/service-input.ts";
+import { type ServiceInfo, servicePrefix } from "../../core/recipes/registry/services.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
-import { warnAboutAddress } from "./address-warning.ts";
+import type { AnnouncedService } from "./announcement.ts";
+import { checkHealthCheck } from "./health-check.ts";
 
 const TTL = "30s";
 
@@ -37,7 +39,7 @@ export class ServiceRegistration {
 
   /** Updates the instance. Omitted fields stay the same. @throws QuorateError `conflict` if another client has taken the ID */
   async update(change: Partial<ServiceInfo>): Promise<void> {
-    warnAboutAddress(change);
+    checkHealthCheck(change.check);
     await this.#registration.update((value) => checkService({ ...(value as unknown as ServiceInfo), ...change }));
   }
 
@@ -71,11 +73,11 @@ export async function registerService(
   context: RecipeContext,
   name: string,
   id: string,
-  info: ServiceInfo,
+  info: AnnouncedService,
   options: RegistrationOptions = {},
 ): Promise<ServiceRegistration> {
   refuseUnknown("services.register", options, REGISTRATION_OPTIONS);
-  warnAboutAddress(info);
+  checkHealthCheck(info.check);
   const { ttl = TTL, secret, signal } = options;
   const target = { kind: "services", name, id, prefix: servicePrefix(name) } as const;
   return new ServiceRegistration(context, await Registration.open(context, target, checkService(info), { ttl, secret, signal }));

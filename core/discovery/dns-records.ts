@@ -1,11 +1,12 @@
 /** The DNS records of instances, as CoreDNS reads them. dns.ts shows their form. */
 import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
+import { hostKind } from "../recipes/registry/endpoint.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import { type Steps, converted } from "../flow/steps.ts";
 import { type KeyValue, NO_LEASE } from "../store/command.ts";
 import { hashedLabel, labelOwners } from "./dns-names.ts";
-import { hostKind, inService, wholeWeights } from "./instances.ts";
+import { inService, portOf, wholeWeights } from "./instances.ts";
 
 /** Short, so that resolvers see a change soon. */
 const TTL_SECONDS = 1;
@@ -37,9 +38,9 @@ export function* recordsOf(
   // Of all instances, so that a name does not move to another one while its owner drains.
   const owners = yield* labelOwners(instances.map(({ id }) => id));
   for (const [at, instance] of usable.entries()) {
-    const { id, address, port, revision, incarnation } = instance;
+    const { id, address, revision, incarnation } = instance;
     const priority = isNear(instance) ? PRIORITY.near : PRIORITY.far;
-    const host = { host: address, port, priority, weight: weights[at]!, ttl: TTL_SECONDS };
+    const host = { host: address, port: portOf(instance), priority, weight: weights[at]!, ttl: TTL_SECONDS };
     const recordAt = (name: string, value: object): KeyValue => ({
       key: ascii(prefix + name),
       value: utf8Encode(JSON.stringify(value)),

@@ -2,8 +2,9 @@
  * Endpoints for Envoy, which polls them over REST (`api_type: REST` in the `eds_config` of a cluster).
  * Source: Envoy's documentation of the xDS REST protocol, and envoy/config/endpoint/v3.
  */
-import { type Steps, converted } from "../flow/steps.ts";
-import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";
+import type { Steps } from "../flow/steps.ts";
+import { hostKind } from "../recipes/registry/endpoint.ts";
+import { type Catalogue, inService, portOf, wholeWeights } from "./instances.ts";
 
 export const ENDPOINTS_TYPE = "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment";
 const WEIGHT_MAX = 1_000_000;
@@ -25,14 +26,15 @@ export function* loadAssignments(services: Catalogue, names: readonly string[]):
   const assignments: LoadAssignment[] = [];
   for (const name of names.length > 0 ? names : services.keys()) {
     // Envoy refuses a whole reply if one endpoint has a host name or no port.
-    const instances = yield* converted(services.get(name) ?? [], (one) =>
-      one.port !== undefined && hostKind(one.address) !== "name" ? one : undefined,
-    );
-    const usable = yield* inService(instances);
+    const usable = yield* inService(services.get(name) ?? [], (one) => portOf(one) !== undefined && hostKind(one.address) !== "name");
     const weights = wholeWeights(usable, WEIGHT_MAX);
     const zones = new Map<string, Endpoint[]>();
-    for (const [at, { address, port, zone = "" }] of usable.entries()) {
-      const endpoint = { endpoint: { address: { socket_address: { address, port_value: port! } } }, load_balancing_weight: weights[at]! };
+    for (const [at, one] of usable.entries()) {
+      const { address, zone = "" } = one;
+      const endpoint = {
+        endpoint: { address: { socket_address: { address, port_value: portOf(one)! } } },
+        load_balancing_weight: weights[at]!,
+      };
       const known = zones.get(zone);
       if (known === undefined) zones.set(zone, [endpoint]);
       else known.push(endpoint);

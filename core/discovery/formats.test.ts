@@ -1,8 +1,9 @@
 import { describe, expect, test } from "vitest";
+import { hostKind } from "../recipes/registry/endpoint.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import { unsliced } from "../flow/steps.ts";
 import { loadAssignments } from "./envoy.ts";
-import { type Catalogue, hostKind, inService, wholeWeights } from "./instances.ts";
+import { type Catalogue, inService, wholeWeights } from "./instances.ts";
 import { memberTargets, serviceTargets } from "./prometheus.ts";
 import { traefikConfig } from "./traefik.ts";
 
@@ -40,6 +41,9 @@ describe("addresses", () => {
     ["2001:db8::7", "ipv6"],
     ["web-1.example.com", "name"],
     ["localhost", "name"],
+    ["web.example.", "name"],
+    ["10.0.0.07", undefined],
+    ["a.0x10", undefined],
     ["256.0.0.1", undefined],
     ["1.2.3.4.", undefined],
   ])("%s is %s", (address, kind) => expect(hostKind(address)).toBe(kind));
@@ -139,8 +143,6 @@ test.each([
   ["https://app.example/", { url: "https://app.example" }],
   ["https://app.example/fn/v1?key=1", { url: "https://app.example/fn/v1", preservePath: true }],
   ["https://app.example/a b/100%/%41", { url: "https://app.example/a%20b/100%25/%41", preservePath: true }],
-  ["mailto:@other.example", { url: "https://app.example" }],
-  ["https://", { url: "https://app.example" }],
 ])("Traefik keeps the host and path of an instance at %s", (url, server) => {
   const one = instance("a", { url, scheme: "https", address: "app.example", port: 443 });
   expect(unsliced(traefikConfig(catalogue(one))).http?.services).toEqual({
@@ -153,7 +155,7 @@ test("Envoy gets IP addresses with ports, by zone, and an assignment for each re
     instance("a", { zone: "eu-1" }),
     instance("b", { zone: "eu-2" }),
     instance("c", { address: "name" }),
-    instance("d", { port: undefined }),
+    instance("d", { port: undefined, scheme: "redis" }),
   ];
   const [web, none] = unsliced(loadAssignments(catalogue(...instances), ["web", "none"]));
   expect(web!.endpoints.map(({ locality, lb_endpoints }) => [locality.zone, lb_endpoints.length])).toEqual([

@@ -7,7 +7,7 @@ import type { PeerInfo } from "../replica/member.ts";
 import { labelEntries } from "../recipes/registry/instance-labels.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import type { Steps } from "../flow/steps.ts";
-import { type Catalogue, authorityOf, hostKind } from "./instances.ts";
+import { type Catalogue, authorityOf, callable } from "./instances.ts";
 
 /** Targets that have the same labels. */
 export interface TargetGroup {
@@ -21,8 +21,9 @@ const META = "__meta_quorate_";
 export function* serviceTargets(services: Catalogue): Steps<TargetGroup[]> {
   const groups: TargetGroup[] = [];
   for (const [name, instances] of services) {
-    for (const one of instances) {
-      if (hostKind(one.address) !== undefined) groups.push({ targets: [authorityOf(one)], labels: yield* labelsOf(name, one) });
+    for (const stored of instances) {
+      const one = callable(stored);
+      if (one !== undefined) groups.push({ targets: [authorityOf(one)], labels: yield* labelsOf(name, one) });
       yield;
     }
   }

@@ -4,6 +4,7 @@
  * Source: doc.traefik.io/traefik/providers/http, and the reference of the dynamic configuration.
  */
 import { type Steps, converted } from "../flow/steps.ts";
+import { defaultPort } from "../recipes/registry/endpoint.ts";
 import type { Instance } from "../recipes/registry/services.ts";
 import { type Catalogue, authorityOf, inService, wholeWeights } from "./instances.ts";
 
@@ -24,7 +25,6 @@ export interface TraefikConfig {
 
 /** Schemes that Traefik's HTTP services know. */
 const SCHEMES: ReadonlySet<string> = new Set(["http", "https", "h2c"]);
-const DEFAULT_PORTS: Readonly<Record<string, number>> = { http: 80, https: 443 };
 const WEIGHT_MAX = 1_000_000;
 /**
  * Traefik parses the response as YAML, which rejects some of these characters and reads others as a space. One service could then get the
@@ -36,7 +36,7 @@ export function* traefikConfig(services: Catalogue): Steps<TraefikConfig> {
   const entries: [string, Service][] = [];
   for (const [name, instances] of services) {
     if (NOT_IN_YAML.test(name)) continue;
-    const usable = yield* inService(instances.filter(({ scheme = "http" }) => SCHEMES.has(scheme)));
+    const usable = yield* inService(instances, ({ scheme = "http" }) => SCHEMES.has(scheme));
     const weights = wholeWeights(usable, WEIGHT_MAX);
     const servers = yield* converted(usable.entries(), ([at, one]) => serverOf(one, weights[at]!));
     // Platforms route a URL by its host name, so they must not get the Host header of the client. Traefik has one setting per service.
@@ -50,13 +50,12 @@ export function* traefikConfig(services: Catalogue): Steps<TraefikConfig> {
 function serverOf({ scheme = "http", address, port, url }: Instance, weight: number): Server {
   if (url === undefined) return { url: `${scheme}://${authorityOf({ address, port })}`, weight };
   // This becomes the Host header, in which a browser would not send the default port either.
-  const origin = `${scheme}://${authorityOf({ address, port: port === DEFAULT_PORTS[scheme] ? undefined : port })}`;
+  const origin = `${scheme}://${authorityOf({ address, port: port === defaultPort(scheme) ? undefined : port })}`;
   const path = pathOf(url);
   return path === "/" ? { url: origin, weight } : { url: origin + path, weight, preservePath: true };
 }
 
-/** The path of a URL, which other programs may have stored unchecked. Traefik disables a whole service for one malformed escape. */
+/** The path of a URL. Traefik disables a whole service for one malformed escape. */
 function pathOf(url: string): string {
-  if (!/^https?:/i.test(url) || !URL.canParse(url)) return "/";
   return new URL(url).pathname.replace(/%(?![0-9a-f]{2})/gi, "%25");
 }

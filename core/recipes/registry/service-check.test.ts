@@ -82,9 +82,9 @@ describe("an instance with a check", () => {
     expect(probed).toEqual([]);
   });
 
-  test("shows that its check is refused", async () => {
+  test("shows that a stored check is refused", async () => {
     await using other = await TestStore.start();
-    await other.run(registerService(other.client().q, "api", "a", INFO));
+    await other.run(other.client().q.kv.put("/quorate/services/api/a", JSON.stringify(INFO)));
     await other.advance(12_000);
     const { instances } = await other.run(listServices(other.client().q, "api"));
     expect(instances).toMatchObject([{ status: "passing", checked: { status: "refused", output: expect.stringContaining("10.0.0.1") } }]);

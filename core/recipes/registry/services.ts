@@ -30,6 +30,7 @@ import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { urlInAddress } from "./address-url.ts";
+import { endpointOf } from "./endpoint.ts";
 import { WatchedList } from "./watched-list.ts";
 
 const KIND = "services";
@@ -42,7 +43,7 @@ export const WEIGHT_MAX = 1_000_000;
 
 /** What an instance reports about itself. */
 export interface ServiceInfo {
-  /** Host name or IP address. */
+  /** Host name or IP address at which callers reach it. */
   address: string;
   /** Port of the instance. */
   port?: number | undefined;
@@ -73,16 +74,16 @@ export type Label = Exclude<TextField, "address" | "scheme">;
 export interface Instance extends ServiceInfo {
   /** ID of the instance, unique within its service. */
   id: string;
-  /** Only if it was registered by its URL, or with a URL as its address. */
+  /** Only if it was registered by its URL. */
   url?: string | undefined;
   weight: number;
   /** Labels that callers can filter by. */
   tags: readonly string[];
-  /** Also `critical` if the server's check fails. */
+  /** Also `critical` if the server's check fails, or if its address cannot be called. */
   status: ServiceStatus;
   /** JSON data for your own use. */
   meta: Readonly<Record<string, unknown>>;
-  /** Latest result of the server's check, if there is one. */
+  /** Latest result of the server's check, or why its address cannot be called. */
   checked?: Verdict | undefined;
   /** Set while an operator keeps it `draining`. */
   maintenance?:
@@ -149,12 +150,12 @@ export function servicePrefix(name: string): Bytes {
   return prefixOf(KIND, name);
 }
 
-/** Adds the default values to an instance. @throws QuorateError `badField` */
-export function checkService(info: ServiceInfo): Value {
+/** Adds the default values to an instance, also to one that an earlier release has stored. @throws QuorateError `badField` */
+export function withDefaults(info: ServiceInfo): Value {
   const { address, port, weight = 1, tags = [], status = "passing", meta = {}, check } = info;
   if (typeof address !== "string" || address === "") throw errBadField("address", "address must be a non-empty string");
   if (port !== undefined && !(Number.isInteger(port) && port >= 0 && port < 65_536))
-    throw errBadField("port", "port must be from 0 to 65535");
+    throw errBadField("port", "port must be from 1 to 65535");
   if (!(weight >= 0 && weight <= WEIGHT_MAX)) throw errBadField("weight", `weight must be a number from 0 to ${WEIGHT_MAX}`);
   if (!STATUSES.includes(status)) throw errBadField("status", `status must be one of ${STATUSES.join(", ")}`);
   if (check !== undefined) checkSettingsOf(check);
@@ -347,9 +348,11 @@ export function instanceOf({ id, value, revision, incarnation }: Entry): Instanc
     const fields = Object.entries(userFields(value)).filter(
       ([name, field]) => name !== ANNOUNCED && (!Object.hasOwn(TYPE_CHECKS, name) || TYPE_CHECKS[name]!(field)),
     );
-    const instance = checkService(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
+    const instance = withDefaults(Object.fromEntries(fields) as unknown as ServiceInfo) as unknown as Instance;
     const url = instance.url ?? urlInAddress(instance.address, instance.port);
     if (url !== undefined) instance.url = url;
+    const endpoint = endpointOf(instance);
+    if ("problem" in endpoint) instance.checked = { status: "critical", output: endpoint.problem };
     return { ...instance, status: statusWith(instance.status, instance.checked), id, revision, incarnation };
   } catch {
     return undefined;

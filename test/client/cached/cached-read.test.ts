@@ -187,11 +187,13 @@ test.each(['{ "a": [1, {"b": "},:\\""}],\n "c": 1.10 }\n', "12345678901234567890
 test.each([
   ["defaults", { size: 1, key: "none" }],
   ["a schema", z.object({ size: z.number().default(1), key: z.string().default("none") })],
-])("config with %s uses the valid values while it waits for the history of an invalid one", async (_, shape) => {
+])("config with %s and allow uses the valid values while it waits for the history of an invalid one", async (_, shape) => {
   const web = store.client().q.config("web");
   await store.run(web.set("key", "real"));
   await store.run(web.set("size", "large"));
   tripMs = 1_200;
-  const app = new Hono().get("/", config(openClient(false).q, "web", shape), (c) => Response.json([c.var.config, c.var.configStale]));
+  const app = new Hono().get("/", config(openClient(false).q, "web", shape, { onError: "allow" }), (c) =>
+    Response.json([c.var.config, c.var.configStale]),
+  );
   expect(await (await store.run(app.request("/"))).json()).toEqual([{ size: 1, key: "real" }, true]);
 });

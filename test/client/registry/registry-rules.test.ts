@@ -31,8 +31,6 @@ test.each<[string, () => unknown]>([
   ["ignores the key", () => q.pool("p").pick({ strategy: "p2c", key: "k" })],
   ['needs the option "zone"', () => q.pool("p").pick({ strategy: "zone" })],
   ['services.register ignores the option "force"', () => q.services.register("api", "a", INFO, { force: true } as never)],
-  ['"ttl" is published as data', () => q.services.register("api", "a", { ...INFO, ttl: "5s" } as never)],
-  ["address should be only a host", () => q.services.register("api", "a", { address: "a.test:80", port: 80 })],
   ['services.announce ignores the option "check"', () => q.services.announce("api", "a", INFO, { check: {} } as never)],
   ['services.list ignores the option "tags"', () => q.services.list("api", { tags: [] } as never)],
   ['services.pick ignores the option "strategy"', () => q.services.pick("api", { strategy: "p2c" } as never)],
@@ -40,6 +38,22 @@ test.each<[string, () => unknown]>([
 ])("warns: %s", async (warning, call) => {
   await store.run(call());
   expect(warnings).toEqual([expect.stringContaining(warning)]);
+});
+
+test.each<[string, () => Promise<unknown>]>([
+  ['"ttl" is an option', () => q.services.register("api", "a", { ...INFO, ttl: "5s" } as never)],
+  ['"secret" is an option', () => q.pool("p").join("a", { secret: "s" } as never)],
+  ["address: must not have a port", () => q.services.register("api", "a", { address: "a.test:80", port: 80 })],
+  ["check.timeout", () => q.services.register("api", "a", { ...INFO, check: { url: "http://a.test", timeout: 2 } } as never)],
+])("refuses a field: %s", async (message, call) => {
+  await expect(store.run(call())).rejects.toThrow(message);
+  expect(store.leases()).toEqual([]);
+});
+
+test("a running process can register by its URL, and change", async () => {
+  const instance = await store.run(q.services.register("api", "a", { url: "https://a.test/base" }));
+  await store.run(instance.update({ version: "2" }));
+  expect(await instances()).toMatchObject([{ url: "https://a.test/base", address: "a.test", port: 443, version: "2" }]);
 });
 
 test("a signal in the filter ends a watch", async () => {
@@ -57,8 +71,8 @@ test.each([
   [{ address: "http://a.test:81" }, "http://a.test:81/x"],
   [{ address: "https://a.test/base", port: 82 }, "https://a.test:82/base/x"],
   [{ address: "http://[::1]", port: 83 }, "http://[::1]:83/x"],
-])("an instance with a URL as its address is called, and keeps the address: %j", async (info, expected) => {
-  await http("PUT", "services/api/a", info);
+])("a stored instance with a URL as its address is called, and keeps the address: %j", async (info, expected) => {
+  await store.run(q.kv.put("/quorate/services/api/a", JSON.stringify(info)));
   const response = await store.run(q.services.fetch("api", { maxAge: "0s", fetch: (url) => new Response(url) })("/x"));
   expect(await response.text()).toBe(expected);
   expect(await instances()).toMatchObject([info]);

@@ -1,10 +1,6 @@
-/** The health check of `quorate service register`: its flags, and the warning if the store does not run it. */
+/** The flags for the health check of `quorate service register`. */
 import type { Command } from "commander";
 import { isReason } from "../../../../core/errors.ts";
-import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
-import type { InstanceId } from "../../../../core/recipes/registry/maintenance.ts";
-import { watchServices } from "../../../../core/recipes/registry/services.ts";
-import { printError } from "../../../visible-text.ts";
 import { type ServiceCheck, checkSettingsOf } from "../../../../core/recipes/registry/service-check.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
@@ -23,9 +19,6 @@ const FLAG_OF_FIELD: Readonly<Record<string, string>> = {
   "check.timeout": "--check-timeout",
   "check.failAfter": "--check-fail-after",
 };
-
-/** Added to the time that a check needs for its first result, because a new leader spreads its checks over this long. */
-const FIRST_RESULT_MARGIN_MS = 10_000;
 
 /** Adds the flags to a command. */
 export function withCheckFlags(command: Command): Command {
@@ -53,28 +46,4 @@ export function checkOf({ check: url, checkInterval, checkTimeout, checkFailAfte
     throw new CommandError(message, EXIT.usage);
   }
   return { url, ...settings };
-}
-
-/** Waits for the first result of a check, and warns if there is none. The store accepts a registration whose check it cannot run. */
-export async function warnIfUnchecked(
-  client: RecipeContext,
-  { name, id }: InstanceId,
-  check: ServiceCheck,
-  stop: AbortSignal,
-): Promise<void> {
-  const { intervalMs, failAfter } = checkSettingsOf(check);
-  const signal = AbortSignal.any([stop, AbortSignal.timeout(Math.ceil(intervalMs * failAfter) + FIRST_RESULT_MARGIN_MS)]);
-  let reason = "the store has reported no result. It may run no health checks";
-  try {
-    for await (const { instances } of watchServices(client, name, { signal })) {
-      const checked = instances.find((one) => one.id === id)?.checked;
-      if (checked === undefined) continue;
-      if (checked.status !== "refused") return;
-      reason = checked.output;
-      break;
-    }
-  } catch (error) {
-    reason = `its result cannot be read: ${(error as Error).message}`;
-  }
-  if (!stop.aborted) printError(`Warning: ${name}/${id} is not known to be checked, because ${reason}`);
 }

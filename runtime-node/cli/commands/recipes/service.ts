@@ -27,7 +27,7 @@ import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";
 import type { Shown } from "../../output/printer.ts";
-import { type CheckFlags, checkOf, warnIfUnchecked, withCheckFlags } from "./service-check.ts";
+import { type CheckFlags, checkOf, withCheckFlags } from "./service-check.ts";
 import { problemLines, readRecords, removeAllExpired, removeExpired } from "./service-expired.ts";
 import { maintenance, printMarks } from "./service-maintenance.ts";
 import { requireCommand, retire } from "./service-statements.ts";
@@ -62,8 +62,8 @@ const NOTES = `
 If this process is killed and started again, it replaces its former registration at once. A process that finds that another one has registered
 the same ID ends with exit code 1.
 
-Without --check, the instance is passing as long as this command runs, even if the program at its address has stopped. The store only checks
-the hosts that its --service-check-hosts allows.`;
+Without --check, the instance is passing as long as this command runs, even if the program at its address has stopped. The store refuses
+a check of a host that its --service-check-hosts does not allow.`;
 
 function register(): Command {
   const command = newCommand("register", "register an instance as long as this command runs")
@@ -77,7 +77,7 @@ function register(): Command {
     .option("--ttl <SECONDS>", "seconds after which the instance is removed if this process dies", "15");
   withCheckFlags(command);
   command.withNotes(NOTES);
-  return onCluster<RegisterFlags>(command, async ({ cluster, print, hintAtNamespaces, signal: ended }, [name, id, address], flags) => {
+  return onCluster<RegisterFlags>(command, async ({ cluster, print, hintAtNamespaces }, [name, id, address], flags) => {
     const { port, zone, weight, tag, ttl } = flags;
     const shutdown = shutdownSignal();
     const info = {
@@ -92,7 +92,6 @@ function register(): Command {
     print.write(`${name}/${id} is registered\n`);
     hintAtNamespaces();
     printOutages();
-    if (info.check !== undefined) void warnIfUnchecked(cluster.client(), { name: name!, id: id! }, info.check, ended);
     const alive = setInterval(() => {}, 60_000);
     const { signal } = registration;
     await new Promise<void>((resolve) => {

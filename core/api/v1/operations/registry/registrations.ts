@@ -1,13 +1,16 @@
 /**
  * Server-side operations for client libraries that register in a service, group or pool with their own lease: see
- * core/recipes/registry/registration.ts. For manual requests, each kind has its own operations, which also validate the entry.
+ * core/recipes/registry/registration.ts. For manual requests, each kind has its own operations.
  */
 import * as z from "zod";
 import { ascii } from "../../../../bytes/bytes.ts";
 import { REGISTRY_KINDS, registerOnMember, unregister } from "../../../../recipes/registry/registration.ts";
+import { entryIn, readEntryKey } from "../../../../recipes/registry/registry.ts";
+import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fields.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
+import { admitInstance, readmitInstance } from "./instance-input.ts";
 import { knownOwner, ownLeasesOf } from "./owners.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -27,7 +30,7 @@ const enter = operation("PUT", "/v1/registrations/{lease}", () => ({
   body: z.strictObject({
     ...entryId,
     secret: z.string().describe("Secret of the owner. Only its hash is stored."),
-    value: objectField.describe("The entry, as it is stored."),
+    value: objectField.describe("The entry. An instance has the fields and rules of `PUT /v1/services/{name}/{id}`."),
     ttl: ttlParam.describe("Time to live without a renewal."),
     former: leaseParam
       .optional()
@@ -44,7 +47,14 @@ const enter = operation("PUT", "/v1/registrations/{lease}", () => ({
     },
   },
   replay: (_, { note, revision }) => json(200, { incarnation: Number(note) || revision, revision }, revision, { etag: etagOf(revision) }),
-  handle: async ({ params: { lease }, body: { value, ttl, former, replace, ...at }, context, services }) => {
+  handle: async ({ params: { lease }, body: { value: sent, ttl, former, replace, ...at }, context, services }) => {
+    const readStored = async () => {
+      const prefix = servicePrefix(at.name);
+      const { kv } = await readEntryKey(context, { prefix, id: at.id });
+      return kv && entryIn(prefix, kv)?.value;
+    };
+    const admit = () => (former === undefined ? admitInstance(sent, services.prober) : readmitInstance(sent, services.prober, readStored));
+    const value = at.kind === "services" ? await admit() : sent;
     const { incarnation, revision, asOf } = await registerOnMember(context, at, value, {
       lease,
       ttl,

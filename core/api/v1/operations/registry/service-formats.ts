@@ -90,7 +90,7 @@ const endpoints = operation("POST", "/v3/discovery:endpoints", () => ({
   repeat: "none",
   summary: "Returns the instances of services as endpoints for Envoy.",
   description:
-    "This is Envoy's endpoint discovery over REST. Instances without a port, or with a host name instead of an IP address, are not included, because Envoy accepts none.",
+    "This is Envoy's endpoint discovery over REST. Instances with a host name instead of an IP address are not included, because Envoy accepts none. Nor are those without a port, unless their scheme is HTTP or HTTPS.",
   body: z.looseObject({
     resource_names: z.array(z.string()).max(1_000).optional().describe("Names of services. Default: all that the caller may read."),
     type_url: z.string().optional(),

@@ -17,9 +17,8 @@ import {
   STATUSES,
   type ServiceChange,
   type ServiceFilter,
+  type ServiceInfo,
   type ServiceList,
-  WEIGHT_MAX,
-  checkService,
   instanceOf,
   listServices,
   candidateOf,
@@ -28,35 +27,22 @@ import {
   matchesFilter,
   serviceChanges,
   serviceListOf,
+  withDefaults,
 } from "../../../../recipes/registry/services.ts";
-import {
-  CHECK_HOSTS_FLAG,
-  type Prober,
-  type ServiceCheck,
-  keepVerdict,
-  checkSettingsOf,
-} from "../../../../recipes/registry/service-check.ts";
+import { type ServiceCheck, keepVerdict, checkSettingsOf } from "../../../../recipes/registry/service-check.ts";
+import { withAddress } from "../../../../recipes/registry/service-input.ts";
 import { errBadField, errNoSuch } from "../../../../errors.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { UNLIMITED_TTL, milliseconds } from "../../../../recipes/durations.ts";
 import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
-import {
-  flagParam,
-  nameParam,
-  objectField,
-  shortDurationField,
-  ttlParam,
-  waitParam,
-  writtenDelayField,
-  writtenDurationField,
-} from "../../framework/fields.ts";
+import { flagParam, nameParam, shortDurationField, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { readableServices } from "./readable-services.ts";
 import { FORMATS_OUT, formatParam, writeAs } from "./service-formats.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
-import { withAddress } from "./service-url.ts";
+import { admitInstance, changeIn, instanceFields, instanceIn, refuseCheck } from "./instance-input.ts";
 import { knownOwner } from "./owners.ts";
 import { PickCache } from "./pick-cache.ts";
 import {
@@ -91,48 +77,16 @@ const CHECKS_IN_TTL = 3;
 const CACHE = "max-age=2, stale-while-revalidate=30, stale-if-error=600";
 const DRAIN_MS_MAX = 55_000;
 
-const addressField = z.string().min(1).optional().describe("Host name or IP address. Required without `url`.");
-
-const fields = {
-  port: z.int().min(0).max(65_535),
-  scheme: z.string(),
-  ...mapLabels(() => z.string()),
-  weight: z.number().min(0).max(WEIGHT_MAX).describe("Share of the load, compared with other instances. Default: 1."),
-  tags: z.array(z.string()),
-  status: z.enum(STATUSES).describe("`draining`: accepts no new work. Default: passing."),
-  meta: objectField,
-  check: z
-    .strictObject({
-      url: z
-        .string()
-        .describe(
-          "`http://…` or `https://…`, which passes with a status from 200 to 299, or `tcp://HOST:PORT`, which passes if it connects. With `url`, a path is enough.",
-        ),
-      interval: writtenDurationField.optional().describe('Time between two checks, "1s" to "1h". Default: 10s.'),
-      timeout: writtenDelayField.optional().describe("Time limit of a check, at most the interval. Default: 2s."),
-      failAfter: z.int().min(1).max(100).optional().describe("Failures in a row after which the instance is critical. Default: 3."),
-      renews: z
-        .boolean()
-        .optional()
-        .describe("Whether a check that passes renews the registration, so that it needs no heartbeats. Default: false."),
-    })
-    .describe("Health check that the store runs. Only for addresses that `--service-check-hosts` allows; returns 400 for others."),
-};
 const checkedOut = z
   .object({ status: z.enum(["passing", "critical", "refused"]), output: z.string() })
   .optional()
-  .describe("Result of the last health check.");
-const infoIn = z.strictObject({
-  address: addressField,
-  url: z.string().optional().describe("An `http` or `https` URL, instead of `address`, `port` and `scheme`, which follow from it."),
-  ...z.object(fields).partial().shape,
-});
-const changeIn = z.strictObject({ address: z.string().min(1).optional(), ...z.object(fields).partial().shape });
+  .describe("Result of the last health check, or why the address cannot be called.");
 const instanceOut = z.looseObject({
   id: z.string(),
   address: z.string(),
   url: z.string().optional(),
-  ...z.object(fields).partial({ port: true, scheme: true, ...mapLabels(() => true as const), check: true }).shape,
+  ...z.object(instanceFields).partial({ scheme: true, ...mapLabels(() => true as const), check: true }).shape,
+  port: z.int().optional(),
   checked: checkedOut,
   maintenance: z
     .object({ reported: z.enum(STATUSES).describe("The status that the instance reports itself.") })
@@ -168,7 +122,7 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
       "Says that no heartbeats will follow, so the instance stays until it is removed or its `ttl` ends. That end is no failure, nor is that of a TTL of an hour or more.",
     ),
   }),
-  body: infoIn,
+  body: instanceIn,
   replies: {
     200: { description: "The instance was registered already, and is renewed.", schema: enteredOut },
     201: { description: "The instance is registered.", schema: enteredOut },
@@ -179,8 +133,7 @@ const register = operation("PUT", "/v1/services/{name}/{id}", () => ({
     const isAnnounced = call.headers["quorate-announcement"];
     const renewedTtl = call.body.check?.renews === true ? CHECKED_TTL : TTL;
     const { ttl = isAnnounced ? UNLIMITED_TTL : renewedTtl, force } = call.query;
-    const value = checkService(withAddress(call.body));
-    refuseCheck(value, call.services.prober);
+    const value = admitInstance(call.body, call.services.prober);
     refuseRareChecks(value["check"] as ServiceCheck | undefined, ttl);
     const target = serviceTarget(name, id);
     const defaultSecret = call.headers["quorate-secret"] === undefined ? await derivedSecret(target, call.request.body) : undefined;
@@ -207,7 +160,10 @@ const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
     const secret = headers["quorate-secret"];
     const target = { prefix: servicePrefix(name), id, secret, owner: await knownOwner(secret) };
     const merged = (value: Value, { lease }: Entry) => {
-      const next = checkService(withAddress({ ...asReported(value), ...body }));
+      const changed = { ...asReported(value), ...body } as ServiceInfo;
+      // An instance whose address an earlier release has accepted can still drain.
+      const isLocated = [body.address, body.port, body.scheme, body.check].some((field) => field !== undefined);
+      const next = withDefaults(isLocated ? withAddress(changed) : changed);
       if (body.check !== undefined) {
         refuseCheck(next, services.prober);
         refuseRareChecks(next["check"] as ServiceCheck, `${services.member.store.lease(lease)?.ttlSeconds ?? 0}s`);
@@ -341,7 +297,8 @@ const pick = operation("GET", "/v1/services/{name}/pick", () => ({
 const listAll = operation("GET", "/v1/services", () => ({
   group: GROUPS.services,
   summary: "Returns the instances of all services that the caller may read.",
-  description: "Services without instances are not included. If the store cannot answer, it returns an error, never an empty list.",
+  description:
+    "Services without instances are included only for Traefik, which then answers their requests with 503. If the store cannot answer, it returns an error, never an empty list.",
   query: z.object(filterParams),
   headers: z.object({
     "if-none-match": z.string().optional().describe("ETag of an earlier reply. Returns 304 if no instance has changed."),
@@ -389,19 +346,6 @@ async function* events(
     // nothing.
     for (const [at, one] of changes.entries()) yield eventOf(one, at === changes.length - 1 ? revision : revision - 1);
   }
-}
-
-/** @throws QuorateError badField if this server is not allowed to check the address */
-function refuseCheck({ check }: Value, prober: Prober | undefined): void {
-  if (check === undefined) return;
-  const { url } = checkSettingsOf(check as ServiceCheck);
-  if (prober === undefined)
-    throw errBadField(
-      "check",
-      "check: this store checks no services. A member on Node does if it is started with --service-check-hosts, and a Worker with SERVICE_CHECK_HOSTS",
-    );
-  if (!prober.allows(url))
-    throw errBadField("check.url", `check.url: must be an address that ${prober.setting ?? CHECK_HOSTS_FLAG} allows; ${url.host} is not`);
 }
 
 /** @throws QuorateError badField if the registration would expire between two checks that should renew it */
