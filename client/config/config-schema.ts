@@ -16,6 +16,8 @@ export interface ConfigIssue {
   readonly path?: readonly string[];
   /** Begins with the path of the value. */
   readonly message: string;
+  /** The schema has no such key, and therefore no default for it. */
+  readonly isUnknownKey?: boolean;
 }
 
 type Entries = Iterable<readonly [string, { readonly value: Bytes }]>;
@@ -71,7 +73,8 @@ async function validate<T>(schema: StandardSchema<unknown, T>, input: object): P
 
 function issuesOf({ message, path = [], keys }: { message: string; path?: readonly unknown[] | undefined; keys?: unknown }): ConfigIssue[] {
   // A strict Zod object lists its unknown keys in one issue without a path.
-  if (path.length === 0 && Array.isArray(keys)) return keys.map((key) => ({ key: String(key), path: [String(key)], message }));
+  if (path.length === 0 && Array.isArray(keys))
+    return keys.map((key) => ({ key: String(key), path: [String(key)], message, isUnknownKey: true }));
   const names = Array.from(path, (step) => String((step as { key?: unknown } | null)?.key ?? step));
   return [{ key: names[0], path: names, message: names.length === 0 ? message : `${names.join(".")}: ${message}` }];
 }

@@ -19,7 +19,7 @@ import { describeConfigKey } from "../../core/recipes/config/values.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { type Decoded, withValue } from "../keys/decode.ts";
 import type { Codec } from "../keys/values.ts";
-import { log } from "../log.ts";
+import { errBadField } from "../../core/errors.ts";
 import { type ConfigDecoder, configDecoder } from "./config-decoder.ts";
 import { CallOrder } from "../operations/call-order.ts";
 import { SubscribedValues } from "./subscribed-values.ts";
@@ -129,8 +129,11 @@ export class Config<T, In = T> {
     let isBuilt = false;
     const add = (change: PendingChange<In>, only: ChangeOptions | undefined): void => {
       refuseUnknown("a change of config.transact", only, ["ifRevision"]);
-      if (!isBuilt) wanted.push({ ...change, ifRevision: only?.ifRevision });
-      else log("warn", `${describeConfigKey(this.#namespace, change.key)} is not changed: the function of transact had already returned`);
+      if (isBuilt) {
+        const key = describeConfigKey(this.#namespace, change.key);
+        throw errBadField("changes", `${key} is not changed, because the function of transact has returned: await the change inside it`);
+      }
+      wanted.push({ ...change, ifRevision: only?.ifRevision });
     };
     const building = build({
       set: (key, value, only) => add({ key, set: { value } }, only),

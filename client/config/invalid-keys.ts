@@ -26,8 +26,6 @@ export interface Search {
   readonly history: ConfigHistory;
   /** The valid state that the reader has used so far. */
   readonly inUse: ConfigState | undefined;
-  /** Whether a default may replace an invalid value whose history is unknown. */
-  readonly allowsDefaults: boolean;
 }
 
 /** The published state with other values for its invalid keys. It may still break a rule that spans several keys. */
@@ -38,7 +36,7 @@ export interface RepairedState extends ConfigState {
 
 /** Replaces the invalid values of the published state, as far as valid ones are known. */
 export async function replaceInvalidValues(search: Search): Promise<RepairedState> {
-  const { history, inUse, allowsDefaults } = search;
+  const { history, inUse } = search;
   const { published } = history;
   const keys = await findInvalidKeys(search);
   const pastStates = await Promise.all(keys.map((key) => findLastValid(history, key)));
@@ -48,7 +46,7 @@ export async function replaceInvalidValues(search: Search): Promise<RepairedStat
     const past = pastStates[at];
     // The history may be incomplete: see `DELETIONS_WAIT_MS`.
     const isOutdated = past !== undefined && past.revision < (inUse?.entries.get(key)?.revision ?? 0);
-    const donor = (isOutdated ? inUse : past) ?? inUse ?? (allowsDefaults ? DEFAULTS : published);
+    const donor = (isOutdated ? inUse : past) ?? inUse ?? DEFAULTS;
     replacements.push([key, donor.entries.get(key)]);
     revision = Math.min(revision, donor.revision);
   }

@@ -74,7 +74,7 @@ export class TypedConfig<T, In = T> {
 
   /**
    * Reads the current values, with earlier ones in place of invalid ones, or exactly the state at `revision`.
-   * @throws QuorateError `badValue` if the result does not match the schema; `compacted`
+   * @throws QuorateError `badValue` if an invalid value has no known valid predecessor, or the result does not match the schema; `compacted`
    */
   async read(options: CallOptions & { readonly revision?: number } = {}): Promise<TypedConfigView<T>> {
     return viewOfChoice(await this.#read(options));
@@ -89,7 +89,14 @@ export class TypedConfig<T, In = T> {
       for await (const step of subscribeConfig(context, namespace, options)) {
         const before = choice?.state;
         const isNext = step.changes !== "reset";
-        choice = await chooseState(this.#source, step, { previous: choice, isNext, signal, until: Infinity });
+        // An error would end the subscription, so a subscriber keeps a default that it already uses. The update has the `error`.
+        choice = await chooseState(this.#source, step, {
+          previous: choice,
+          isNext,
+          allowsDefaults: before !== undefined,
+          signal,
+          until: Infinity,
+        });
         const view = viewOfChoice(choice);
         const changed = before && differences(before, choice.state!).map(({ key }) => key);
         if (choice.error !== undefined && changed?.length === 0) continue;

@@ -33,7 +33,15 @@ export class TypedNearConfig<T> {
     let previous: StateChoice<T> | undefined;
     this.#namespace = source.namespace;
     this.#copy = new NearConfig(source.context, source.namespace, options, async (step, signal) => {
-      const choice = await chooseState(source, step, { previous, isNext: step.changes !== "reset", signal, until: Infinity });
+      // An error would end the updates, so a running copy keeps a default that it already uses. Its view has the `error`.
+      const allowsDefaults = this.#view !== undefined;
+      const choice = await chooseState(source, step, {
+        previous,
+        isNext: step.changes !== "reset",
+        allowsDefaults,
+        signal,
+        until: Infinity,
+      });
       if (signal.aborted) return undefined;
       previous = choice;
       this.#view = viewOfChoice(choice);

@@ -5,9 +5,10 @@
  * 3. the same for the invalid keys alone;
  * 4. a valid state with all later publications that keep it valid (valid-publications.ts).
  *
- * So a valid value never gives way to a default, nor to an older value because of a separate publication.
+ * So a valid value never gives way to an older one because of a separate publication. A state that lacks a published key would use its
+ * default, so it is chosen only with `allowsDefaults`.
  */
-import type { QuorateError } from "../../core/errors.ts";
+import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import { type ConfigSnapshot, differences } from "../../core/recipes/config/config.ts";
 import { warnOnce } from "../warnings.ts";
 import {
@@ -21,6 +22,9 @@ import {
 import { errInvalidConfig } from "./config-schema.ts";
 import { type RepairedState, type Search, replaceInvalidValues } from "./invalid-keys.ts";
 import { applyValidPublications, statesSinceValid } from "./valid-publications.ts";
+
+const NO_VALID_STATE =
+  "No earlier valid values are known: publish valid ones (a string of digits needs quotes), or delete a key to use its default";
 
 /** A state that matches the schema. */
 export interface ValidState<T> extends ConfigState {
@@ -44,7 +48,7 @@ interface ChoiceOptions<T> extends SearchOptions {
   readonly previous: StateChoice<T> | undefined;
   /** Whether no state lies between that choice and the published state. */
   readonly isNext?: boolean;
-  /** Whether defaults may replace invalid values. Default: true. */
+  /** Whether a default may replace a published value. Default: false. */
   readonly allowsDefaults?: boolean;
 }
 
@@ -55,7 +59,7 @@ interface ChoiceOptions<T> extends SearchOptions {
 export async function chooseState<T>(
   source: TypedSource<T>,
   { entries, revision, etag }: ConfigSnapshot,
-  { previous, isNext = false, allowsDefaults = true, ...options }: ChoiceOptions<T>,
+  { previous, isNext = false, allowsDefaults = false, ...options }: ChoiceOptions<T>,
 ): Promise<StateChoice<T>> {
   const { namespace, check } = source;
   const checked = await check(entries);
@@ -74,16 +78,26 @@ export async function chooseState<T>(
   const known = new Map(isLater ? previous.history : []);
   if (isLater && isNext) known.set(revision - 1, { ...previous.published, revision: revision - 1 });
   const history = new ConfigHistory(source, published, { ...options, known });
-  const found = await findValidState(source, { check, history, inUse: previous?.state, allowsDefaults }, isNext);
+  const unknownKeys = new Set(checked.issues.flatMap(({ key, isUnknownKey }) => (isUnknownKey ? key : [])));
+  const isAllowed = (state: ConfigState): boolean =>
+    allowsDefaults || [...entries.keys()].every((key) => state.entries.has(key) || unknownKeys.has(key));
+  const inUse = previous?.state;
+  const found = await findValidState(source, { check, history, inUse }, { isNext, isAllowed });
   // A schema that depends on the time or on another service may refuse even the state in use.
-  const state = found ?? previous?.state;
+  const state = found ?? (inUse && isAllowed(inUse) ? inUse : undefined);
   if (found !== undefined) warn(`in the configuration ${JSON.stringify(namespace)}, ${describeReplacements(published, found)}`);
-  return { state, error, published, history: history.used };
+  const reported = state === undefined ? errBadValue(`${error.message}. ${NO_VALID_STATE}`, undefined, error.details) : error;
+  return { state, error: reported, published, history: history.used };
 }
 
 /** Applies rules 2 to 4. */
-async function findValidState<T>({ check }: TypedSource<T>, search: Search, isNext: boolean): Promise<ValidState<T> | undefined> {
+async function findValidState<T>(
+  { check }: TypedSource<T>,
+  search: Search,
+  { isNext, isAllowed }: { isNext: boolean; isAllowed: (state: ConfigState) => boolean },
+): Promise<ValidState<T> | undefined> {
   const ifValid = async ({ entries, revision }: ConfigState): Promise<ValidState<T> | undefined> => {
+    if (!isAllowed({ entries, revision })) return undefined;
     const checked = await check(entries);
     return checked.issues === undefined ? { entries, revision, values: checked.values } : undefined;
   };

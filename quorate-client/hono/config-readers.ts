@@ -47,8 +47,12 @@ export function schemaReader(
   };
 }
 
-/** Converts each value to the type of its default, or else uses the last value of its key that can be converted, or the default. */
-export function defaultsReader(namespace: string, defaults: object, { logsInvalid }: { logsInvalid: boolean }): ConfigReader {
+/** Converts each value to the type of its default, or else uses the last value of its key that can be converted. */
+export function defaultsReader(
+  namespace: string,
+  defaults: object,
+  { logsInvalid, allowsDefaults }: { logsInvalid: boolean; allowsDefaults: boolean },
+): ConfigReader {
   const convert = (entries: ConfigEntries): { values: object; issues: (ConfigIssue & { key: string })[] } => {
     const values = [...entries].map(([key, { value: stored }]) => {
       const value = configValue(stored, Object.hasOwn(defaults, key) ? defaults[key as keyof object] : undefined);
@@ -76,11 +80,12 @@ export function defaultsReader(namespace: string, defaults: object, { logsInvali
       if (issues.length === 0) return { values, invalidKeys, inUse: published };
       for (const key of logsInvalid ? invalidKeys : []) {
         const source = describeConfigKey(namespace, key);
-        warnOnce(`ignoring ${source}: ${WRONG_TYPE}`, source);
+        warnOnce(`cannot use ${source}: ${WRONG_TYPE}`, source);
       }
       const history = new ConfigHistory({ context, namespace, check }, { ...published, issues }, { known: new Map(), signal });
-      const inUse = await replaceInvalidValues({ check, history, inUse: previous?.inUse, allowsDefaults: true });
-      return { values: convert(inUse.entries).values, invalidKeys, inUse };
+      const inUse = await replaceInvalidValues({ check, history, inUse: previous?.inUse });
+      const usesDefault = invalidKeys.some((key) => Object.hasOwn(defaults, key) && !inUse.entries.has(key));
+      return { values: usesDefault && !allowsDefaults ? undefined : convert(inUse.entries).values, invalidKeys, inUse };
     },
     withDefaults: (entries) => withoutInvalid(check, entries),
   };

@@ -24,6 +24,8 @@ test.each<[string, unknown, unknown]>([
   await using store = await startTestStore();
   const { q } = store.client();
   await store.run(new Config(q, "web", text).set("value", written));
-  const app = new Hono().get("/", config(q, "web", { value: byDefault }), (c) => c.text(JSON.stringify(c.var.config)));
+  const app = new Hono().get("/", config(q, "web", { value: byDefault }, { onError: "allow" }), (c) =>
+    c.text(JSON.stringify(c.var.config)),
+  );
   expect(await (await store.run(Promise.resolve(app.request("/")))).json()).toEqual({ value });
 });

@@ -30,8 +30,8 @@ export interface ConfigOptions extends ReachOptions {
   /** How old the configuration may be. An older one is used only if the store does not respond in time, with `c.var.configStale`. Default 5 s. */
   maxAge?: Duration | undefined;
   /**
-   * Fallback if the store is unavailable before this instance's first successful read, or has no state that matches the schema: `"allow"`
-   * uses the defaults, `"deny"` responds with 503. Later, the last known configuration is used. Default `"allow"`.
+   * Fallback if the store is unavailable before this instance's first successful read, or a key has no known valid value: `"allow"`
+   * uses the defaults, `"deny"` responds with 503. Later, the last known configuration is used. Default `"deny"`.
    */
   onError?: "allow" | "deny" | undefined;
   /**
@@ -87,11 +87,12 @@ export function config(
   options: ConfigOptions = {},
 ): MiddlewareHandler<{ Variables: { config: object; configStale?: boolean } }> {
   refuseUnknown("the config middleware", options, [...REACH_OPTIONS, "maxAge", "onInvalid"]);
-  const { maxAge = "5s", onError = "allow", onInvalid } = options;
+  const { maxAge = "5s", onError = "deny", onInvalid } = options;
   const maxAgeMs = milliseconds(maxAge, "maxAge");
+  const allowsDefaults = onError === "allow";
   const reader = isConfigSchema(shape)
-    ? schemaReader(namespace, shape, { allowsDefaults: onError === "allow" })
-    : defaultsReader(namespace, shape, { logsInvalid: onInvalid === undefined });
+    ? schemaReader(namespace, shape, { allowsDefaults })
+    : defaultsReader(namespace, shape, { logsInvalid: onInvalid === undefined, allowsDefaults });
   const caches = new CacheTable<StoreConfig>();
   const isWaitFixed = (options.timeout ?? options.patience) !== undefined;
 
@@ -99,7 +100,7 @@ export function config(
     const { store, host } = await clientFor(client, c);
     await host.stopPrerendering?.();
     const { cache, received } = caches.get(storeKey(store), () => openConfig(namespace, reader, onInvalid));
-    const hasFallback = (): boolean => cache.value !== undefined || onError === "allow";
+    const hasFallback = (): boolean => cache.value !== undefined || allowsDefaults;
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
     if (!hasFallback()) throw errStoreUnavailable(refreshed.error ?? errUnanswered(host));

@@ -289,7 +289,7 @@ describe("config", () => {
       client.q,
       "web",
       { value },
-      { onInvalid },
+      { onInvalid, onError: "allow" },
     );
     expect(await store.run(read(new Hono().get("/", middleware, (c) => c.json(c.var.config))))).toEqual({ value: expected });
     expect(onInvalid).toHaveBeenCalledTimes(reports);

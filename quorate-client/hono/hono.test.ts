@@ -442,7 +442,7 @@ describe("config", () => {
 
   test("lets only some requests wait for a store that has never responded", async () => {
     client.network.partition();
-    const app = new Hono().get("/", config(client.q, "web", defaults), (c) => c.json(c.var.config));
+    const app = new Hono().get("/", config(client.q, "web", defaults, { onError: "allow" }), (c) => c.json(c.var.config));
     for (let n = 0; n < 3; n++) await store.run((async () => app.request("/"))());
     expect(store.time.now).toBe(2_000);
   });
@@ -453,7 +453,7 @@ describe("config", () => {
       const app = new Hono().get("/", config(client.q, "web", defaults, { onError }), (c) => c.json(c.var.config));
       return store.run((async () => app.request("/"))());
     };
-    expect(await (await send()).json()).toEqual(defaults);
-    expect((await send("deny")).status).toBe(503);
+    expect(await (await send("allow")).json()).toEqual(defaults);
+    expect((await send()).status).toBe(503);
   });
 });

@@ -132,13 +132,10 @@ describe("Guarantees", () => {
     expect(seen.map(valuesOf)).toEqual([{ host: "db", port: 1 }]);
   });
 
-  test("a change that the function of transact has not awaited is reported", async () => {
-    const build = (changes: ConfigChanges<unknown>): void => {
-      changes.set("host", "db");
-      queueMicrotask(() => changes.set("port", 1));
-    };
-    await store.run(config.transact(build));
-    expect(warnings).toEqual([expect.stringMatching(/"port".*is not changed/)]);
+  test("a change after the function of transact has returned throws", async () => {
+    let late!: ConfigChanges<unknown>;
+    await store.run(config.transact((changes) => (late = changes).set("host", "db")));
+    expect(() => late.set("port", 1)).toThrow(/"port".*is not changed/);
   });
 
   test("a subscriber sees every state in order, or a reset if the history it needs has been compacted", async () => {
@@ -242,7 +239,9 @@ describe("Failures", () => {
     expect(copy.get("logo")).toBeUndefined();
     copy.close();
     const onInvalid = (name: string): Promise<void> => Promise.reject(new Error(name));
-    const app = new Hono().get("/", middleware(q, "app", { logo: "none" }, { onInvalid }), (c) => c.text(c.var.config.logo));
+    const app = new Hono().get("/", middleware(q, "app", { logo: "none" }, { onInvalid, onError: "allow" }), (c) =>
+      c.text(c.var.config.logo),
+    );
     expect(await (await store.run(app.request("/"))).text()).toBe("none");
     expect(warnings).toEqual([expect.stringContaining('ignoring the key "logo"'), "quorate: onInvalid has failed: logo"]);
   });

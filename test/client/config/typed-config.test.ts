@@ -78,14 +78,14 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
   test("holds back a publication with an invalid value, says why once, and recovers", async () => {
     const read = open(Settings);
     expect(await read()).toEqual([{ greeting: "hello", limit: 10 }, false]);
-    await publish({ greeting: "hi" });
+    await publish({ greeting: "hi", limit: 5 });
     await publish({ greeting: "hey", limit: "many" });
-    expect(await read()).toEqual([{ greeting: "hi", limit: 10 }, true]);
+    expect(await read()).toEqual([{ greeting: "hi", limit: 5 }, true]);
     await store.run(store.compact());
-    expect(await read()).toEqual([{ greeting: "hi", limit: 10 }, true]);
+    expect(await read()).toEqual([{ greeting: "hi", limit: 5 }, true]);
     expect(warnings).toEqual([
       expect.stringMatching(/limit: .*expected number/),
-      expect.stringContaining("earlier values replace greeting; defaults replace limit"),
+      expect.stringContaining("earlier values replace greeting, limit"),
     ]);
     await publish({ limit: 3 });
     expect(await read()).toEqual([{ greeting: "hey", limit: 3 }, false]);
@@ -99,9 +99,9 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
   });
 
   test.for<[string, StandardSchema<unknown, object>, object[], object]>([
-    ["a later change", Bounds, [{ greeting: "old" }, { max: 500 }, { greeting: "new" }], { greeting: "new", max: 100 }],
+    ["a later change", Bounds, [{ greeting: "old", max: 5 }, { max: 500 }, { greeting: "new" }], { greeting: "new", max: 5 }],
     ["a later deletion", Bounds, [{ limit: 1, max: 5 }, { max: 500 }, { limit: undefined }], { limit: 10, max: 5 }],
-    ["a new key of the same publication", Bounds, [{ greeting: "new", max: 500 }], { greeting: "new", max: 100 }],
+    ["a new key of the same publication", Bounds, [{ max: 5 }, { greeting: "new", max: 500 }], { greeting: "new", max: 5 }],
     ["each key's own last valid value", Bounds, [{ limit: 1, max: 5 }, { max: 500 }, { limit: 2 }, { limit: "x" }], { limit: 2, max: 5 }],
     [
       "no part of a failed correction",
@@ -150,7 +150,7 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
       ],
       { min: 2, max: 5 },
     ],
-    ["a new key beside a broken rule", Bounds.refine(isOrdered), [{ min: 200, limit: 2 }], { min: 0, limit: 2 }],
+    ["a new key beside a broken rule", Bounds.refine(isOrdered), [{ min: 1 }, { min: 200, limit: 2 }], { min: 1, limit: 2 }],
     [
       "the valid key that a broken rule names",
       Bounds.refine(isOrdered, { path: ["max"] }),
@@ -198,11 +198,17 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
     expect(await open(WithHost)()).toEqual([{ greeting: "hello", limit: 1, host: "b" }, true]);
   });
 
-  test("without history, replaces only the invalid values by defaults, and says so", async () => {
-    await publish({ greeting: 1, limit: 2 });
-    await store.run(store.compact());
-    expect(await open(Settings)()).toEqual([{ greeting: "hello", limit: 2 }, true]);
-    expect(warnings.at(-1)).toContain("defaults replace");
+  test.for<[string, object[], boolean]>([
+    ["the first value of a key is invalid", [{ greeting: 10_115 }], false],
+    ["the valid value has been compacted", [{ greeting: "hi" }, { greeting: 1 }], true],
+    ["the first value of a key breaks a rule", [{ min: 200 }], false],
+  ])("uses no default, and fails until that is corrected, if %s", async ([, publications, isCompacted]) => {
+    for (const values of publications) await publish(values);
+    if (isCompacted) await store.run(store.compact());
+    const read = open(Bounds.refine(isOrdered));
+    await expect(read()).rejects.toThrow(/publish valid ones|status 503/);
+    await publish({ greeting: undefined, min: undefined });
+    expect(await read()).toMatchObject([{ greeting: "hello", min: 0 }, false]);
   });
 
   test("fails until a required key is published", async () => {
@@ -223,11 +229,20 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
   });
 });
 
-test("the middleware uses no defaults for invalid values with deny, and reports them", async () => {
+test("after an invalid first value, only a running copy, and the middleware with allow, continue with the default", async () => {
+  const failing = [READERS.read(Settings), READERS.middleware(Settings, {}), READERS.middleware({ limit: 10 } as never, {})];
+  const continuing = [READERS.near(Settings), READERS.middleware(Settings, { onError: "allow" })];
+  for (const read of [...failing, ...continuing]) await read();
+  await publish({ limit: "many" });
+  for (const read of failing) await expect(read()).rejects.toThrow(/limit: |status 503/);
+  for (const read of continuing) expect(await read()).toMatchObject([{ limit: 10 }, true]);
+});
+
+test("the middleware reports invalid values", async () => {
   await publish({ greeting: 1 });
   await store.run(store.compact());
   const reported: string[] = [];
-  const read = READERS.middleware(Settings, { onError: "deny", onInvalid: (...given) => reported.push(...given) });
+  const read = READERS.middleware(Settings, { onInvalid: (...given) => reported.push(...given) });
   await expect(read()).rejects.toThrow("503");
   expect(reported).toEqual(["greeting", "1"]);
 });
@@ -267,10 +282,11 @@ test.for<[string, string, z.ZodType, unknown]>([
   expect((await store.run(q.config(name, json(schema)).get("d")))?.value).toEqual(value);
 });
 
-test("the middleware starts in an outage only if every key has a default", async () => {
+test("the middleware starts in an outage only with allow, and if every key has a default", async () => {
   network.partition();
-  expect(await READERS.middleware(Settings, {})()).toEqual([{ greeting: "hello", limit: 10 }, true]);
-  await expect(READERS.middleware(WithHost, {})()).rejects.toThrow("503");
+  await expect(READERS.middleware(Settings, {})()).rejects.toThrow("503");
+  expect(await READERS.middleware(Settings, { onError: "allow" })()).toEqual([{ greeting: "hello", limit: 10 }, true]);
+  await expect(READERS.middleware(WithHost, { onError: "allow" })()).rejects.toThrow("503");
 });
 
 test("a subscription skips invalid values, and yields other changes meanwhile", async () => {

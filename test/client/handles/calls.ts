@@ -85,6 +85,9 @@ function middleware(create: (context: Context) => MiddlewareHandler): Handle {
   };
 }
 
-export const honoConfig: Handle = { ...badKey("config"), ...middleware(({ q, name }) => config(q, name, { bad: 1 }, { maxAge: "2s" })) };
+export const honoConfig: Handle = {
+  ...badKey("config"),
+  ...middleware(({ q, name }) => config(q, name, { bad: 1 }, { maxAge: "2s", onError: "allow" })),
+};
 export const honoExclusive = middleware(({ q, name, ttl }) => exclusive(q, name, { ttl }));
 export const honoIdempotent = middleware(({ q }) => idempotent(q, { owner: () => "me" }));
