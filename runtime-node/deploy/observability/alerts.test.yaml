@@ -601,6 +601,22 @@ tests:
       - expr: *firing
         eval_time: 15m
         exp_samples: []
+  - name: a member that keeps restarting does not keep the alerts of problems that are over
+    interval: 1m
+    input_series:
+      - { series: 'up{job="quorate",instance="a"}', values: "1x30" }
+      - { series: 'up{job="quorate",instance="b"}', values: "1x13 0 1 0 1 0 1 0 1 0 1" }
+      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x30" }
+      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x30" }
+      - { series: 'process_start_time_seconds{job="quorate",instance="b"}', values: "0+60x30" }
+      - { series: 'quorate_service_outage{job="quorate",instance="a",name="orders",namespace="shop"}', values: "1x9 stale" }
+      - { series: 'quorate_service_outage{job="quorate",instance="a",name="orders",namespace="test"}', values: "1x30" }
+      - { series: 'quorate_job_failing{job="quorate",instance="a",kind="target",name="mail",namespace="shop"}', values: "1x9 stale" }
+    promql_expr_test:
+      - expr: group by (name, namespace) (ALERTS{alertname=~"QuorateServiceDown|QuorateJobProblem"})
+        eval_time: 15m
+        exp_samples:
+          - { labels: '{name="orders",namespace="test"}', value: 1 }
   - name: a name without a known instance is one warning, however many members report it
     interval: 1m
     input_series:

@@ -28,15 +28,29 @@ groups:
       # If all targets disappear, this lasts until QuorateNoMembers has fired.
       - record: quorate:cluster_leaderless
         expr: group by (job, release) (last_over_time(up{job="quorate"}[5m])) unless on (job, release) etcd_server_has_leader{job="quorate"} == 1
-      # A member that stops takes its metrics with it, which does not mean that the problems that it has reported are over. After a
-      # start, it has to meet its callers again.
+      # It has just stopped, or has just started and has to meet its callers again.
+      - record: quorate:member_restarting
+        expr: |
+          group by (job, release) (
+            (up{job="quorate"} == 0 and max_over_time(up{job="quorate"}[2m]) == 1)
+              or abs(time() - process_start_time_seconds{job="quorate"}) < 120
+          )
+      # A member that stops takes its metrics with it, which does not mean that the problems that it has reported are over. Restarts hold
+      # an alert only for five minutes after the last report or the last outage of the cluster, because a member may restart forever.
       - record: quorate:alert_held
         expr: |
-          ALERTS{job="quorate", alertstate="firing"}
-            and on (job, release) (
-              quorate:cluster_leaderless
-                or (up{job="quorate"} == 0 and max_over_time(up{job="quorate"}[2m]) == 1)
-                or abs(time() - process_start_time_seconds{job="quorate"}) < 120
+          ALERTS{job="quorate", alertstate="firing"} and on (job, release) (
+            quorate:cluster_leaderless or (quorate:member_restarting and max_over_time(quorate:cluster_leaderless[5m]))
+          )
+          or
+          ALERTS{job="quorate", alertstate="firing"} and on (job, release) quorate:member_restarting
+            and on (job, release, namespace, exported_namespace, name, alarm, user) (
+              group by (job, release, alarm) (max_over_time(quorate_alarm{job="quorate"}[5m]) > 0)
+                or max_over_time(quorate_namespace_alarm{job="quorate"}[5m]) > 0
+                or max_over_time(quorate_job_failing{job="quorate"}[5m]) > 0
+                or max_over_time(quorate_service_outage{job="quorate"}[5m]) > 0
+                or max_over_time(quorate_service_unknown{job="quorate"}[5m])
+                or max_over_time(quorate_app_token_end_timestamp_seconds{job="quorate", use="failing"}[5m])
             )
       # A pending pod has no address, so Prometheus drops its target instead of reporting `up` as 0.
       # The first part finds a cluster that has disappeared within a day. The second has no time limit, but only applies if none is left.
