@@ -1,7 +1,7 @@
 /** The client commands on an interactive terminal: input, ctrl-C, ctrl-Z, and hidden input. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
@@ -68,11 +68,11 @@ describe("quorate lock at a terminal", () => {
     expect(await holder("ends")).toBe(null);
   });
 
-  test("after ctrl-C, it waits for a server whose script has caught the key and exited", async () => {
+  test.each([0, 1])("after ctrl-C, it waits for a server whose script has caught the key and exited with %i", async (code) => {
     const done = join(tempDir("terminal"), "done");
     // Ignores the hangup too, so that it ends only when the file exists.
     const slowServer = `(trap "" INT HUP; echo begun; until [ -e ${done} ]; do sleep 0.05; kill -0 $$ 2>/dev/null || echo orphaned; done)`;
-    const job = terminal(`$Q lock caught -- sh -c 'trap "exit 1" INT; ${slowServer} & wait'`);
+    const job = terminal(`$Q lock caught -- sh -c 'trap "exit ${code}" INT; ${slowServer} & wait'`);
     try {
       await job.answer("begun", CTRL_C);
       await Promise.race([job.ended, untilTrue(() => job.shown().split("orphaned").length > 10, { what: () => "the script has exited" })]);
@@ -80,7 +80,21 @@ describe("quorate lock at a terminal", () => {
     } finally {
       writeFileSync(done, "");
     }
-    expect([await job.ended, await holder("caught")]).toEqual([1, null]);
+    expect([await job.ended, await holder("caught")]).toEqual([code, null]);
+  });
+
+  test("a daemon keeps running if its script has caught ctrl-C and succeeded", async () => {
+    const dir = tempDir("terminal");
+    const [asked, answered] = [join(dir, "asked"), join(dir, "answered")];
+    const daemon = `(trap "" HUP; while [ -d ${dir} ] && [ ! -e ${asked} ]; do sleep 0.05; done; touch ${answered}) >/dev/null 2>&1 &`;
+    const job = terminal(`$Q lock deploys -- sh -c 'trap : INT; sh -c "echo begun; read line"; ${daemon} exit 0'`);
+    try {
+      await job.answer("begun", CTRL_C);
+      expect([await job.ended, await holder("deploys")]).toEqual([0, null]);
+    } finally {
+      writeFileSync(asked, "");
+    }
+    await expect.poll(() => existsSync(answered)).toBe(true);
   });
 
   test("ctrl-Z suspends it, and it resumes in the foreground only if it still has the lock", async () => {

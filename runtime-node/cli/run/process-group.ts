@@ -35,7 +35,8 @@ export async function killAfterGrace(job: Job, graceMs: number, onKill?: () => v
 /** A killed process keeps its ports until the system has removed it. One that is blocked in the kernel is not awaited for longer. */
 const KILLED_MS = 5_000;
 
-async function endsWithin(group: number, ms: number): Promise<boolean> {
+/** Waits until all processes of a group have ended. @returns false if some remain after `ms` */
+export async function endsWithin(group: number, ms: number): Promise<boolean> {
   for (const until = performance.now() + ms; hasProcesses(group); await sleep(POLL_MS)) if (performance.now() >= until) return false;
   return true;
 }

@@ -4,7 +4,7 @@
  */
 import { constants } from "node:os";
 import { printError } from "../../../visible-text.ts";
-import { killAfterGrace } from "../../run/process-group.ts";
+import { endsWithin, killAfterGrace } from "../../run/process-group.ts";
 import type { Job } from "./job.ts";
 
 /** The default of `quorate run --grace`. */
@@ -22,8 +22,14 @@ const TERMINAL_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT", "SIGHU
  */
 export async function untilStopped(job: Job, sent: ReadonlySet<NodeJS.Signals>): Promise<number> {
   const code = await job.ended;
-  const wasAskedToStop = STOP_REQUESTS.some((signal) => sent.has(signal)) || (await job.wasInterrupted?.()) === true;
-  if (!wasAskedToStop) {
+  const wasSentStop = STOP_REQUESTS.some((signal) => sent.has(signal));
+  const wasInterrupted = !wasSentStop && (await job.wasInterrupted?.()) === true;
+  // The key may have ended only one step of a script. What remains is then a daemon, but it may also be a server that is stopping.
+  if (wasInterrupted && code === 0) {
+    if (job.pid !== undefined) await endsWithin(job.pid, GRACE_SECONDS * 1_000);
+    return code;
+  }
+  if (!wasSentStop && !wasInterrupted) {
     const cause = STOP_SIGNALS.find((signal) => code === 128 + constants.signals[signal]);
     if (cause === undefined) return code;
     const hasReachedAll = sent.has(cause) || (job.hasTerminal && TERMINAL_SIGNALS.includes(cause));
