@@ -29,10 +29,14 @@ export function wasDecoded({ url, headers }: Response, sent: Headers): boolean {
   return names.every((name) => decodedEncodings(sent).includes(name.trim().toLowerCase()));
 }
 
-/** Makes the headers of a compressed response fit its decompressed body. A strong ETag would promise the same bytes. */
+/** Whether a response has ranges of bytes. Those are cut from the compressed content, unlike ranges in another unit, such as rows. */
+export function hasByteRanges(status: number, headers: Headers): boolean {
+  return status === 206 && /^(bytes |multipart\/byteranges)/i.test(headers.get("content-range") ?? headers.get("content-type") ?? "");
+}
+
+/** Makes the headers of a compressed response fit its decompressed body. A strong ETag, or ranges, would promise the same bytes. */
 export function describeDecoded(headers: Headers): void {
-  headers.delete("content-encoding");
-  headers.delete("content-length");
+  for (const name of ["content-encoding", "content-length", "accept-ranges"]) headers.delete(name);
   const tag = headers.get("etag");
   if (tag?.startsWith('"')) headers.set("etag", `W/${tag}`);
 }

@@ -26,16 +26,19 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
       const init = { ...request.init, headers: sent, ...streamedBody(request, dropsCopy), signal };
       return sendOnce((once) => (custom ?? fetch)(sentUrl, once), init, { isCustom, needsLength: true });
     };
-    const forward = async (gateway: GatewayOptions): Promise<Response> => {
+    const forward = async (forwarded: PreparedRequest, gateway: GatewayOptions): Promise<Response | undefined> => {
       const route: Route = { publicHost: headers.get("x-forwarded-host"), sentUrl, target, instances: targets.all };
-      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(request, route, gateway, cancellation);
-      const sent = headersForFetch(headers, isCustom);
+      if (!isCustom && canForwardThroughNode(request)) return forwardThroughNode(forwarded, route, gateway, cancellation);
+      const sent = headersForFetch(forwarded.init.headers, isCustom);
       // A custom function may clone the request, and read the copies one after the other.
       return publicResponseOfFetch(await fetchWith(sent, !isCustom), route, sent, isCustom);
     };
     try {
       if (options.gateway === undefined) return withDecodedHeaders(await fetchWith(headers, false), headers);
-      const response = await forward(options.gateway);
+      let response = await forward(request, options.gateway);
+      // A part of a compressed file cannot be decompressed. The whole file is a valid response to a request for a range.
+      if (response === undefined && request.isSafe) response = await forward(withoutRange(request), options.gateway);
+      if (response === undefined) throw new TypeError("fetch failed", { cause: new Error("the response is a part of a compressed file") });
       if (!isRedirect(response.status) || !request.refusesRedirects()) return response;
       await response.body?.cancel();
       throw new TypeError("fetch failed", { cause: new Error("unexpected redirect") });
@@ -44,6 +47,12 @@ export function senderOf(host: ClientHost, request: PreparedRequest, options: Se
       throw request.upload?.failure?.error ?? withSubrequestLimit(error);
     }
   };
+}
+
+function withoutRange(request: PreparedRequest): PreparedRequest {
+  const headers = new Headers(request.init.headers);
+  for (const name of ["range", "if-range"]) headers.delete(name);
+  return { ...request, init: { ...request.init, headers } };
 }
 
 function streamedBody({ upload, init }: PreparedRequest, dropsCopy: boolean): { body: ReadableStream; duplex: "half" } | undefined {

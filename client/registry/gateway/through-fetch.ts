@@ -1,6 +1,6 @@
 /** Limits what `fetch` changes in a forwarded request and its response. docs/reference/services.md lists what remains. */
 import { isNode } from "../../transport/node/modules.ts";
-import { describeDecoded, resetAcceptEncoding, wasDecoded } from "../content-encoding.ts";
+import { describeDecoded, hasByteRanges, resetAcceptEncoding, wasDecoded } from "../content-encoding.ts";
 import type { Route } from "./location.ts";
 import { publicResponse } from "./public-response.ts";
 
@@ -32,11 +32,17 @@ export function headersForFetch(forwarded: Headers, isCustom: boolean): Headers 
   return headers;
 }
 
-/** Copies a response of `fetch` for the caller. @param sent the headers of its request */
-export function publicResponseOfFetch(response: Response, route: Route, sent: Headers, isCustom: boolean): Response {
+/**
+ * Copies a response of `fetch` for the caller.
+ * @param sent the headers of its request @returns undefined if `fetch` decompresses a part of a file
+ */
+export function publicResponseOfFetch(response: Response, route: Route, sent: Headers, isCustom: boolean): Response | undefined {
   const { status, statusText, body } = response;
   if (status === 101) return response; // a copy would lose the WebSocket
   const headers = new Headers(response.headers);
-  if (!keepsEncoding(isCustom) && wasDecoded(response, sent)) describeDecoded(headers);
+  if (!keepsEncoding(isCustom) && wasDecoded(response, sent)) {
+    if (hasByteRanges(status, headers)) return void body?.cancel().catch(() => {}); // it may have failed already
+    describeDecoded(headers);
+  }
   return publicResponse({ status, statusText, headers, body }, route);
 }

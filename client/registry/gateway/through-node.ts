@@ -3,7 +3,7 @@ import { encodingsOf } from "../../transport/node/decompression.ts";
 import { type Outgoing, exchange } from "../../transport/node/exchange.ts";
 import { mayBypassFetch } from "../../transport/node/untouched-fetch.ts";
 import { type PreparedRequest, statedLength } from "../service-request.ts";
-import { describeDecoded } from "../content-encoding.ts";
+import { describeDecoded, hasByteRanges } from "../content-encoding.ts";
 import { withReadableText } from "./compressed-text.ts";
 import type { GatewayOptions } from "./headers.ts";
 import type { Route } from "./location.ts";
@@ -17,13 +17,13 @@ export function canForwardThroughNode({ init }: PreparedRequest): boolean {
   return Object.keys(init).every((name) => KNOWN_OPTIONS.has(name)) && mayBypassFetch();
 }
 
-/** Makes one attempt. @throws what `fetch` would throw */
+/** Makes one attempt. @returns undefined if it would have to decompress a part of a file @throws what `fetch` would throw */
 export async function forwardThroughNode(
   request: PreparedRequest,
   route: Route,
   { compressed = false }: GatewayOptions,
   cancellation: AbortSignal | undefined,
-): Promise<Response> {
+): Promise<Response | undefined> {
   const { method = "GET" } = request.init;
   const outgoing: Outgoing = { method, ...contentOf(request, compressed), signal: request.signal, cancellation };
   const { message, body: received } = await exchange(new URL(route.sentUrl), outgoing);
@@ -35,7 +35,9 @@ export async function forwardThroughNode(
     if (!hasBody) received.close(); // Node expects a body after status 205
     // Middleware that replaces a body keeps its headers, so by default they must not state an encoding.
     const encodings = compressed ? [] : encodingsOf(headers.get("content-encoding"));
-    if (encodings.length > 0) {
+    // For zstd, Node drops all frames but the first, and Node 22 does not notice data that ends early.
+    if (encodings.length > 0 && !encodings.includes("zstd")) {
+      if (hasByteRanges(status, headers)) return void received.close();
       describeDecoded(headers);
       return publicResponse({ status, statusText, headers, body: hasBody ? received.stream(encodings) : null }, route);
     }

@@ -1,4 +1,7 @@
-/** Decompresses what `fetch` does, and as leniently. `DecompressionStream` is stricter, and before Node 24.19 ignores a slow reader. */
+/**
+ * Decompresses what `fetch` does, but fails if the data ends early. `DecompressionStream` refuses padding, and before Node 24.19 ignores a
+ * slow reader.
+ */
 import { type Decompressor, builtIn } from "./modules.ts";
 import { outsideRequests } from "./outside-requests.ts";
 
@@ -77,20 +80,18 @@ async function feed(decompressor: Decompressor, first: Chunk, read: ReadChunk): 
 
 function decompressorOf(encoding: Encoding, start: Chunk): Decompressor {
   const zlib = builtIn("zlib");
-  // With these flags, the content may lack its trailer.
-  const lenient = (flag: number): object => ({ flush: flag, finishFlush: flag });
   switch (encoding) {
     case "gzip":
     case "x-gzip":
-      return zlib.createGunzip(lenient(zlib.constants.Z_SYNC_FLUSH));
+      return zlib.createGunzip();
     case "deflate": {
       // Some servers omit the header of the zlib format, whose low four bits are 8.
       const hasHeader = (start[0]! & 0x0f) === 8;
-      return zlib[hasHeader ? "createInflate" : "createInflateRaw"](lenient(zlib.constants.Z_SYNC_FLUSH));
+      return zlib[hasHeader ? "createInflate" : "createInflateRaw"]();
     }
     case "br":
-      return zlib.createBrotliDecompress(lenient(zlib.constants.BROTLI_OPERATION_FLUSH));
+      return zlib.createBrotliDecompress();
     case "zstd":
-      return zlib.createZstdDecompress(lenient(zlib.constants.ZSTD_e_flush));
+      return zlib.createZstdDecompress();
   }
 }

@@ -66,9 +66,7 @@ interface Modules {
   readonly tls: { connect(options: object): Socket };
   readonly buffer: { readonly Buffer: { from(text: string): Uint8Array } };
   readonly diagnostics_channel: { hasSubscribers(name: string): boolean };
-  readonly zlib: Readonly<Record<`create${DecompressorName}`, (options: object) => Decompressor>> & {
-    readonly constants: Readonly<Record<"Z_SYNC_FLUSH" | "BROTLI_OPERATION_FLUSH" | "ZSTD_e_flush", number>>;
-  };
+  readonly zlib: Readonly<Record<`create${DecompressorName}`, () => Decompressor>>;
 }
 
 interface Globals {

@@ -147,6 +147,52 @@ test("without the option compressed, middleware can read and replace a compresse
   expect(await response.text()).toBe(JSON.stringify(JSON.parse(JSON_TEXT), null, 2));
 });
 
+test.each([
+  ["gzip", GZIPPED],
+  ["br", brotliCompressSync(JSON_TEXT)],
+  ["zstd", zstdCompressSync(JSON_TEXT)],
+  ["deflate", deflateSync(JSON_TEXT)],
+  ["deflate", deflateRawSync(JSON_TEXT)],
+])("content in %s that ends early breaks the response, or stays compressed", async (encoding, whole) => {
+  const body = whole.subarray(0, -1);
+  const response = await forward((_, sent) => sent.writeHead(200, { "content-encoding": encoding }).end(body), undefined, {});
+  const isPassedOn = response.headers.has("content-encoding");
+  expect(await response.arrayBuffer().then((bytes) => Buffer.from(bytes), String)).toEqual(isPassedOn ? body : "TypeError: terminated");
+});
+
+test("with the option compressed, content that ends early cannot be read as text", async () => {
+  await expect((await compressed("gzip", GZIPPED.subarray(0, -1))).text()).rejects.toThrow("terminated");
+});
+
+describe("a range of a compressed file", () => {
+  const range = "bytes=0-9";
+  const part = { "content-encoding": "gzip", "content-range": `bytes 0-9/${GZIPPED.length}` };
+  const instance: RequestListener = ({ headers }, sent) => {
+    if (headers.range) sent.writeHead(206, part).end(GZIPPED.subarray(0, 10));
+    else sent.writeHead(200, { "content-encoding": "gzip" }).end(GZIPPED);
+  };
+
+  test("is answered with the whole content", async () => {
+    const response = await forward(instance, { headers: { range } }, {});
+    expect([response.status, await response.text()]).toEqual([200, JSON_TEXT]);
+  });
+
+  test("is passed on with the option compressed", async () => {
+    const response = await forward(instance, { headers: { range } });
+    expect([response.status, Buffer.from(await response.arrayBuffer())]).toEqual([206, GZIPPED.subarray(0, 10)]);
+  });
+
+  test("does not make the gateway repeat a write", async () => {
+    expect((await forward(instance, { method: "POST", headers: { range } }, {})).status).toBe(502);
+  });
+
+  test("differs from a range of rows, which is compressed as a whole", async () => {
+    const rows: RequestListener = (_, sent) => sent.writeHead(206, { ...part, "content-range": "0-9/50" }).end(GZIPPED);
+    const response = await forward(rows, { headers: { range: "0-9" } }, {});
+    expect([response.status, await response.text()]).toEqual([206, JSON_TEXT]);
+  });
+});
+
 describe.each(["Node", "@hono/node-server"])("with the Response of %s, a compressed response", (owner) => {
   // It replaces the global classes for good, so these tests come last.
   beforeAll(() => void (owner !== "Node" && getRequestListener(() => new Response())));

@@ -11,7 +11,7 @@ import { scaled } from "../../helpers/depth.ts";
 import { SEED } from "../../helpers/seed.ts";
 import { type Outcome, type Transport, callByScript, callProperly } from "./oracle/caller.ts";
 import { PROPER_TEXT, type RawServer, startRawServer } from "./oracle/raw-server.ts";
-import { type Script, contentOf, hasBody, hasOddCoding, scriptOf } from "./oracle/script.ts";
+import { type Script, contentOf, hasBody, hasOddCoding, mayEndEarly, scriptOf } from "./oracle/script.ts";
 
 const FETCH_WAIT_MS = 1_000;
 const SCRIPTS = Array.from({ length: scaled(2_000) }, (_, at) => scriptOf(SEED * 10_000 + at));
@@ -68,7 +68,7 @@ test.for(SCRIPTS)("exchange $seed: it succeeds where fetch does, and never with 
   if (ours.kind === "left") return expect(mayLeave, what).toBe(true);
 
   // Before Node 24, `fetch` does not decompress zstd.
-  const isComparable = theirs.kind === "read" && isDeterministic(script) && script.coding !== "zstd";
+  const isComparable = theirs.kind === "read" && isDeterministic(script) && script.coding !== "zstd" && !mayEndEarly(script);
   const expected = requiredOutcome(script) ?? (isComparable ? theirs : undefined);
   if (expected !== undefined) return expect(ours, what).toEqual(expected);
 

@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, type Server, type ServerResponse, createServer, request } from "node:http";
 import { buffer, text } from "node:stream/consumers";
+import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket, WebSocketServer } from "ws";
 import { connect } from "../../../client/all.ts";
@@ -49,6 +50,45 @@ export function testForwarding(name: RuntimeName | "workerd", urls: () => Readon
     response.writeHead(301, { location: `http://${headers.host}/next` }).end();
     expect(headers).toMatchObject({ "x-forwarded-host": "shop.test", "x-forwarded-proto": "http" });
     expect((await answered).headers.location).toBe("/next");
+  });
+
+  describe.each([
+    ["gzip", gzipSync, gunzipSync],
+    ["br", brotliCompressSync, brotliDecompressSync],
+  ])("a file that is stored in %s", (encoding, compress, decompress) => {
+    const content = Buffer.from(randomBytes(20_000).toString("hex"));
+    const stored = compress(content);
+    const headers = { "content-encoding": encoding };
+
+    test.each(["", "-with-fetch"])("can be downloaded in ranges from service%s", async (variant) => {
+      const service = crypto.randomUUID() + variant;
+      (await addInstance(service)).on("request", ({ headers: { range } }, response) => {
+        if (range === undefined) return response.writeHead(200, headers).end(stored);
+        const [from, to] = range.match(/\d+/g)!.map(Number) as [number, number];
+        response.writeHead(206, { ...headers, "content-range": `bytes ${from}-${to}/${stored.length}` }).end(stored.subarray(from, to + 1));
+      });
+      const get = (range: string): Promise<IncomingMessage> =>
+        responseTo(call(service, "GET", { range, "accept-encoding": encoding }).end());
+      const first = await get("bytes=0-999");
+      const parts = [await buffer(first)];
+      if (first.statusCode === 206) parts.push(await buffer(await get(`bytes=1000-${stored.length - 1}`)));
+      const bytes = Buffer.concat(parts);
+      expect(content.equals(first.headers["content-encoding"] === undefined ? bytes : decompress(bytes))).toBe(true);
+    });
+
+    test("does not look complete without its second half", async () => {
+      const service = crypto.randomUUID();
+      const half = stored.subarray(0, stored.length >> 1);
+      (await addInstance(service)).on("request", (_, response) => response.writeHead(200, headers).end(half));
+      const sent = call(service, "GET", { "accept-encoding": encoding }).end();
+      const download = async (): Promise<void> => {
+        const [response] = (await once(sent, "response")) as [IncomingMessage];
+        if (response.statusCode !== 200) throw new Error("no download");
+        const bytes = await buffer(response);
+        if (response.headers["content-encoding"] !== undefined) decompress(bytes);
+      };
+      await expect(download()).rejects.toThrow(/no download|aborted|socket hang up|ECONNRESET|unexpected end/);
+    });
   });
 
   test("a service without an instance gets 503", async () => {

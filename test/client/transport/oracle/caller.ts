@@ -55,7 +55,7 @@ async function send(
   if (caller === "store") return storeFetch(url, { method, signal, ...(bytes && { body: bytes }) });
   const content = bytes && { body: arriving(bytes), duplex: "half", headers: { "content-length": String(uploadBytes) } };
   const request = await prepareRequest(url, { method, signal, ...content }, { custom: undefined, gateway: {} });
-  return forwardThroughNode(request, { publicHost: null, sentUrl: url, target: { url }, instances: [] }, {}, undefined);
+  return (await forwardThroughNode(request, { publicHost: null, sentUrl: url, target: { url }, instances: [] }, {}, undefined))!;
 }
 
 /** The body of an incoming request, with one chunk in each iteration of the event loop. */

@@ -65,7 +65,7 @@ export function scriptOf(seed: number): Script {
   const ending = framing === "close" && !isCut ? "close" : random.pick(endings);
   // Closing with an unread upload is a reset too. It drops what the server has not sent yet, so no client could rely on a long response.
   const mayReset = ending === "reset" || (isEarly && ending === "close");
-  return {
+  const script: Script = {
     seed,
     caller: random.pick(["store", "gateway"] as const),
     method,
@@ -83,11 +83,17 @@ export function scriptOf(seed: number): Script {
     ending,
     reading: random.pick(["at once", "at once", "slowly", "slowly", "cancel", "abort"] as const),
   };
+  // A gateway does not decompress zstd.
+  return script.coding === "zstd" ? { ...script, caller: "store" } : script;
 }
 
 export const hasBody = ({ method, status }: Script): boolean => method !== "HEAD" && status !== 204 && status !== 304;
 
 export const hasOddCoding = (script: Script): boolean => hasBody(script) && "isOdd" in CODINGS[script.coding];
+
+/** Whether its compressed data may end early, which `fetch` accepts. */
+export const mayEndEarly = ({ coding, sentPart }: Script): boolean =>
+  coding === "gzip without trailer" || (sentPart < 1 && !["none", "identity", "unknown"].includes(coding));
 
 /** The text that the caller should get. It does not repeat itself, so that a lost or doubled part shows. */
 export function contentOf(script: Script): string {
