@@ -75,7 +75,7 @@ export class Balancer {
   begin(host: Host, target: Target, isRead: boolean, isRetry = false): (result: AttemptResult) => void {
     const sentMs = host.monotonicMs();
     const endRequest = this.#add(target).concurrency.begin(sentMs);
-    const records = this.#healthsOf(target, isRead).map((health) => health.begin(host, sentMs, isRetry));
+    const records = this.#healthsOf(target, isRead).map((health) => health.begin(host, target.url, sentMs, isRetry));
     return (result) => {
       const nowMs = host.monotonicMs();
       endRequest(typeof result === "number" ? result : undefined);
@@ -103,7 +103,8 @@ export class Balancer {
 
   #rank(host: Host, target: Target, { isRead, tried, mayBeLast }: Choice, nowMs: number): number {
     if (tried.some(({ url }) => url === target.url)) return Infinity;
-    const delayMs = isRead ? 0 : WRITE_DELAY_MS;
+    // A request that has failed already must not be the test of an ejected instance.
+    const delayMs = tried.length > 0 ? Infinity : isRead ? 0 : WRITE_DELAY_MS;
     if (this.#healthsOf(target, isRead).some((health) => health.isEjected(host, nowMs, delayMs))) return RANK.ejected;
     if (this.#instances.get(target.url)?.concurrency.isFull(nowMs)) return RANK.full;
     const hasTriedZone = tried.some(({ instance }) => instance.zone === target.instance.zone);

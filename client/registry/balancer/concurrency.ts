@@ -2,11 +2,11 @@
  * Learns at how many open requests an instance sheds load, so that in an overload each request goes where there is room. Always choosing
  * the fewest open requests would do that too, but would override the weights whenever instances differ in speed.
  */
-import { type Rate, isClearlyHigher } from "./chance.ts";
+import { type Rate, isClearlyHigher, partOf } from "./chance.ts";
 
 const SAMPLES_MAX = 64;
-/** How long a request counts as open, because on Workers its end may never be reported. */
-const OPEN_MS_MAX = 15_000;
+/** How long a response is evidence. Also how long a request counts as open, because on Workers its end may never be reported. */
+const MEMORY_MS = 15_000;
 
 /** A request, and the number of others that were open when it was sent. Times are on the monotonic clock. */
 interface Sample {
@@ -26,13 +26,13 @@ export class Concurrency {
   readonly #open = new Set<Sample>();
   readonly #answered: Sample[] = [];
 
-  /** Whether it answers 503 clearly more often at its present load than below that. */
+  /** Whether it answers 503 to most requests at its present load, and clearly less often below that. */
   isFull(nowMs: number): boolean {
     if (this.#open.size === 0 || !this.#answered.some(({ isRefused }) => isRefused)) return false;
+    const recent = this.#answered.filter(({ sentMs }) => nowMs - sentMs < MEMORY_MS);
     const open = this.#count(nowMs);
-    const above = refusalRate(this.#answered.filter(({ others }) => others >= open));
-    const below = refusalRate(this.#answered.filter(({ others }) => others < open));
-    return isClearlyHigher(above, below);
+    const above = refusalRate(recent.filter(({ others }) => others >= open));
+    return partOf(above) > 0.5 && isClearlyHigher(above, refusalRate(recent.filter(({ others }) => others < open)));
   }
 
   /** Records a request. @returns the function that records its end, with the status if there was a response */
@@ -48,7 +48,7 @@ export class Concurrency {
 
   #count(nowMs: number): number {
     for (const request of this.#open) {
-      if (nowMs - request.sentMs < OPEN_MS_MAX) break;
+      if (nowMs - request.sentMs < MEMORY_MS) break;
       this.#open.delete(request);
     }
     return this.#open.size;

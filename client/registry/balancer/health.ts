@@ -3,7 +3,7 @@
  * follows from the recent results each time it is needed. No timer is involved, because nothing may run between calls.
  */
 import type { Host } from "../../../core/recipes/client-port.ts";
-import { type Answer, errorRate, failureRate, remember } from "./answers.ts";
+import { type Answer, errorRate, failureRate, remember, withoutOutages } from "./answers.ts";
 import { isClearlyHigher, isUnlikelyRun, partOf } from "./chance.ts";
 import { Silence } from "./silence.ts";
 
@@ -13,8 +13,8 @@ const PAUSE_MS_MAX = 10_000;
 /** How many answers are remembered of the service, and of each instance. */
 const SERVICE_ANSWERS = 200;
 const OWN_ANSWERS = 64;
-/** For this long after an instance that seemed unreachable has answered, that result counts as an ordinary failure. */
-const REACHED_MS = 30_000;
+/** For this long, failures count against an instance that has answered since. */
+const MEMORY_MS = 30_000;
 
 /**
  * The status of a response, or why there was none. `refused`: there was no connection, and finding that out has cost nothing.
@@ -34,6 +34,7 @@ interface Trouble {
 
 /** The failures since the last answer. */
 interface Run {
+  readonly urls: Set<string>;
   readonly sinceMs: number;
   length: number;
   last: { readonly result: AttemptResult; readonly atMs: number };
@@ -45,7 +46,7 @@ export class Health {
   readonly #isZone: boolean;
   readonly #all: Answer[];
   readonly #own: Answer[] = [];
-  readonly #silence = new Silence();
+  readonly #silence: Silence;
   #run: Run | undefined;
   #sentMs = -Infinity;
   /** When it last got a request because nothing better was left. */
@@ -59,6 +60,7 @@ export class Health {
     this.#subject = subject;
     this.#all = all;
     this.#isZone = isZone;
+    this.#silence = new Silence(isZone);
   }
 
   /** Whether its last result was a failure. */
@@ -95,32 +97,36 @@ export class Health {
    * @param isRetry whether the request has failed at another instance. It is then no test, and another failure points to the request
    * @returns the function that records its result
    */
-  begin(host: Host, sentMs: number, isRetry: boolean): (result: AttemptResult, nowMs: number) => void {
+  begin(host: Host, url: string, sentMs: number, isRetry: boolean): (result: AttemptResult, nowMs: number) => void {
     if (!isRetry) this.#sentMs = sentMs;
-    const end = this.#silence.begin(sentMs);
+    const end = this.#silence.begin(url, sentMs);
     return (result, nowMs) => {
       const status = typeof result === "number" ? result : undefined;
       end(status, nowMs);
       if (status !== undefined && !isFailure(status)) this.#answered(host, status, nowMs);
-      else if (isFailure(result) && !isRetry) this.#failed(result, nowMs);
+      else if (isFailure(result) && (!isRetry || result === "refused")) this.#failed(url, result, nowMs);
     };
   }
 
   #answered(host: Host, status: number, nowMs: number): void {
-    const answer = { source: this, isClientError: status >= 400, failures: this.#run?.length ?? 0, atMs: this.#run?.last.atMs ?? nowMs };
+    const run = this.#run;
+    const endsOutage =
+      run !== undefined && (run.last.result === "refused" || isUnlikelyRun(run.length, failureRate(withoutOutages(this.#all))));
+    const answer = { source: this, isClientError: status >= 400, failures: run?.length ?? 0, endsOutage, atMs: run?.last.atMs ?? nowMs };
     remember(this.#own, answer, OWN_ANSWERS);
     remember(this.#all, answer, SERVICE_ANSWERS);
-    if (this.#run?.last.result === "unreachable") this.#reachedMs = nowMs;
+    if (run?.last.result === "unreachable") this.#reachedMs = nowMs;
     this.#run = undefined;
     if (this.#isLogged) host.log?.("info", `${this.#subject} is in use again`);
     this.#isLogged = false;
   }
 
-  #failed(result: AttemptResult, nowMs: number): void {
+  #failed(url: string, result: AttemptResult, nowMs: number): void {
     const last = { result, atMs: nowMs };
-    const run = (this.#run ??= { sinceMs: nowMs, length: 0, last });
+    const run = (this.#run ??= { urls: new Set(), sinceMs: nowMs, length: 0, last });
     run.last = last;
-    run.length++;
+    // One instance must not make its zone seem broken.
+    run.length = this.#isZone ? run.urls.add(url).size : run.length + 1;
   }
 
   #silent(nowMs: number): Trouble | undefined {
@@ -136,11 +142,13 @@ export class Health {
     const isRun = isUnlikelyRun(length, failureRate(this.#all));
     if (this.#isZone) return isRun ? { reason, sinceMs } : undefined;
     if (result === "refused") return { reason, sinceMs, pauseMs: PAUSE_MS_MIN };
-    if (result === "unreachable" && nowMs - this.#reachedMs >= REACHED_MS) return { reason, sinceMs, pauseMs: PAUSE_MS_MAX };
+    if (result === "unreachable" && nowMs - this.#reachedMs >= MEMORY_MS) return { reason, sinceMs, pauseMs: PAUSE_MS_MAX };
     if (isRun) return { reason, sinceMs };
-    const first = this.#own.find(({ failures }) => failures > 0);
+    const recent = this.#own.filter(({ atMs }) => nowMs - atMs < MEMORY_MS);
+    const first = recent.find(({ failures }) => failures > 0);
     if (first === undefined) return undefined;
-    const isOutlier = isClearlyHigher(failureRate(this.#own, length), failureRate(this.#others));
+    // The others may answer the same requests with 4xx, which is no better.
+    const isOutlier = [failureRate, errorRate].every((rateOf) => isClearlyHigher(rateOf(recent, length), rateOf(this.#others)));
     return isOutlier ? { reason, sinceMs: first.atMs } : undefined;
   }
 
@@ -151,8 +159,8 @@ export class Health {
   #ifOthersDoBetter(trouble: Trouble | undefined, nowMs: number): Trouble | undefined {
     if (trouble === undefined) return undefined;
     const tolerance = Math.min(1, (nowMs - trouble.sinceMs) / PAUSE_MS_MAX) / 2;
-    const own = partOf(errorRate(this.#own));
-    return partOf(errorRate(this.#others)) <= own + (1 - own) * tolerance ? trouble : undefined;
+    const own = partOf(errorRate(withoutOutages(this.#own)));
+    return partOf(errorRate(withoutOutages(this.#others))) <= own + (1 - own) * tolerance ? trouble : undefined;
   }
 
   get #others(): readonly Answer[] {

@@ -16,6 +16,7 @@ const FEW = 3;
 
 /** A request. Times are on the monotonic clock. */
 interface Wait {
+  readonly url: string;
   readonly sentMs: number;
   /** When it has ended, with or without a response. */
   endMs: number;
@@ -23,18 +24,28 @@ interface Wait {
 
 /** The waits at one instance, or at the instances of a zone. */
 export class Silence {
+  readonly #isZone: boolean;
   /** Up to the newest request that has been answered. Those still open are long polls. */
   #past: Wait[] = [];
   /** Sent after that, oldest first. */
   #present: Wait[] = [];
   #answeredMs = -Infinity;
 
+  constructor(isZone: boolean) {
+    this.#isZone = isZone;
+  }
+
   /** Records a request. @returns the function that records its end, with the status if there was a response */
-  begin(sentMs: number): (status: number | undefined, nowMs: number) => void {
-    const wait = { sentMs, endMs: Infinity };
-    if (this.#present.length < WAITS_MAX) this.#present.push(wait);
+  begin(url: string, sentMs: number): (status: number | undefined, nowMs: number) => void {
+    const wait = { url, sentMs, endMs: Infinity };
+    // One instance must not make its zone seem silent.
+    const isRepeat = this.#isZone && this.#present.some((other) => other.url === url);
+    if (this.#present.length < WAITS_MAX && !isRepeat) this.#present.push(wait);
     return (status, nowMs) => {
       wait.endMs = nowMs;
+      // An error is often immediate, so it does not show how long an answer takes.
+      const isSample = status === undefined ? nowMs - sentMs >= SILENCE_MS_MIN : status < 500;
+      if (!isSample) this.#present = this.#present.filter((other) => other !== wait);
       if (status === undefined) return;
       this.#answeredMs = nowMs;
       while (this.#present.length > 0 && this.#present[0]!.sentMs <= sentMs) this.#past.push(this.#present.shift()!);
@@ -54,6 +65,7 @@ export class Silence {
     const evidence = waits.reduce((sum, waitedMs) => sum - Math.log(chanceOf(waitedMs)), 0);
     const totalMs = waits.reduce((sum, waitedMs) => sum + waitedMs, 0);
     const isLong = Math.min(silentMs, totalMs / FEW) >= Math.max(SILENCE_MS_MAX, ...usual);
-    return evidence >= EVIDENCE || isLong ? sinceMs : undefined;
+    const hasEnoughInstances = !this.#isZone || waits.length >= FEW;
+    return (evidence >= EVIDENCE || isLong) && hasEnoughInstances ? sinceMs : undefined;
   }
 }

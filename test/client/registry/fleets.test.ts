@@ -6,8 +6,8 @@
 import { expect, test } from "vitest";
 import { scaled } from "../../helpers/depth.ts";
 import { balancerWith, baseline } from "./fleets/gateways.ts";
-import { type Comparison, brokenLimits, harmInFleet, harmInSum } from "./fleets/judge.ts";
-import { CRASHING_ROUTE, KINDS, type Kind, drawFleet } from "./fleets/kinds.ts";
+import { type Comparison, brokenLimits, failuresInLastFault, harmInFleet, harmInSum } from "./fleets/judge.ts";
+import { CRASHING_ROUTE, HANG_AFTER_OUTAGE, KINDS, type Kind, drawFleet } from "./fleets/kinds.ts";
 import { runFleet } from "./fleets/run.ts";
 
 const FIRST = Number(process.env["FIRST_FLEET"] ?? 1);
@@ -46,6 +46,12 @@ test.each(KINDS.filter(({ price }) => price !== undefined))(
   NO_TIMEOUT,
   async (kind) => expect(violationsOf(await compare(kind), 0, kind.price)).toEqual([]),
 );
+
+test("an instance that hangs after a long outage costs only the few reads that show it", NO_TIMEOUT, async () => {
+  const comparisons = await compare(HANG_AFTER_OUTAGE);
+  expect(violationsOf(comparisons, 0, undefined)).toEqual([]);
+  expect(comparisons.filter((one) => failuresInLastFault(one) > 5).map(({ fleet }) => fleet.seed)).toEqual([]);
+});
 
 test("the price of the one retry: a read that crashes ends two processes, and 1 % more of the requests fail", NO_TIMEOUT, async () => {
   const comparisons = await compare(CRASHING_ROUTE);

@@ -45,6 +45,40 @@ describe.each(SEEDS)("seed %i", (seed) => {
     expect((await run({ seconds: 5 })).shares[0]).toBeCloseTo(0.25, 1);
   });
 
+  test.each([
+    ["it has", 1],
+    ["all have", 4],
+  ])("no read is lost at an instance that hangs after %s refused connections for long", async (_, count) => {
+    const run = await warmedUp(FOUR);
+    await run({ ...atFirst({ result: "refused" }, count), writes: 0, seconds: 90, perSecond: 10 });
+    expect((await run({ ...atFirst(HANGS), writes: 0, seconds: 10, patienceMs: 10_000 })).failedReads).toBe(0);
+  });
+
+  test("a retry is not the test of an ejected instance", async () => {
+    const run = await warmedUp([{ weight: 1 }, { weight: 1 }, { weight: 50 }]);
+    await run({ ...atFirst(HANGS), writes: 0 });
+    let retries = 0;
+    const behave: Phase["behave"] = ({ at, isSpecial }) => {
+      if (at === 0 && isSpecial) retries++;
+      return at === 0 ? HANGS : at === 2 && isSpecial && { result: 503 };
+    };
+    await run({ writes: 0, special: 0.1, seconds: 90, behave });
+    expect(retries).toBeLessThanOrEqual(4); // a tenth of its tests are for that route
+  });
+
+  test("an instance that has shed load gets its share back when it has room again", async () => {
+    const run = await warmedUp(FOUR);
+    await run({ behave: ({ at, open }) => at === 0 && (open < 1 ? { ms: 200 } : { result: 503, ms: 0 }) });
+    await run({ ...atFirst({ ms: 900 }), seconds: 20 });
+    expect((await run({ ...atFirst({ ms: 900 }), seconds: 10 })).shares[0]).toBeCloseTo(0.25, 1);
+  });
+
+  test("an instance that answers 500 where the others answer 404 keeps its share", async () => {
+    const run = await warmedUp(FOUR);
+    const behave: Phase["behave"] = ({ at, isSpecial }) => isSpecial && { result: at === 0 ? 500 : 404 };
+    expect((await run({ special: 0.25, seconds: 60, behave })).shares[0]).toBeCloseTo(0.25, 1);
+  });
+
   test.each([0, 0.5])("an instance that slows down to 3 seconds keeps its share if %d of the requests are writes", async (writes) => {
     const run = await warmedUp(FOUR);
     const slow = { ...atFirst({ ms: 3_000 }), writes };

@@ -110,12 +110,40 @@ export function drawFault(random: SeededRandom, all: readonly FleetInstance[]): 
   return { result, part: 1, ...scope, instances: [...all.keys()].filter(isHit), ...period };
 }
 
-function drawRequests(random: SeededRandom, perSecond: number, routeCount: number, writeParts: readonly number[]): FleetRequest[] {
+/** A fleet without faults, whose one route is quick. Its caller only reads, and lives long enough to learn. */
+export function drawQuickFleet(
+  random: SeededRandom,
+  places: readonly Pick<FleetInstance, "weight" | "zone">[],
+  faultsMs = FAULTS_MS,
+): Draft {
+  const perSecond = logUniform(random, 3, 20);
+  const latencyMs = [logUniform(random, 2, 50)];
+  return {
+    instances: places.map((place) => ({ ...place, latencyMs, quirk: undefined, workers: Infinity, queueMax: 0 })),
+    common: undefined,
+    faults: [],
+    dropsAbandonedWork: true,
+    restartMs: 0,
+    zone: places[0]!.zone,
+    perSecond,
+    patienceMs: 5_000,
+    requestsPerProcess: Infinity,
+    requests: drawRequests(random, perSecond, 1, [0], faultsMs),
+  };
+}
+
+function drawRequests(
+  random: SeededRandom,
+  perSecond: number,
+  routeCount: number,
+  writeParts: readonly number[],
+  faultsMs = FAULTS_MS,
+): FleetRequest[] {
   const writes = random.pick(writeParts);
   const firstRoutePart = random.pick([0.3, 0.8]);
   const spread = random.pick([1.1, 3]);
   const requests: FleetRequest[] = [];
-  for (let atMs = 0; atMs < FAULTS_MS + RECOVERY_MS + RECOVERED_MS; atMs += random.exponential(1_000 / perSecond)) {
+  for (let atMs = 0; atMs < faultsMs + RECOVERY_MS + RECOVERED_MS; atMs += random.exponential(1_000 / perSecond)) {
     const route = random.hit(firstRoutePart) ? 0 : random.int(0, routeCount - 1);
     requests.push({ atMs, route, isWrite: random.hit(writes), luck: random.real(), size: logUniform(random, 1 / spread, spread) });
   }

@@ -1,6 +1,6 @@
 /** What a fleet is: the instances of a service, their faults, and their callers. */
 
-/** Faults and deployments begin and end within this time. */
+/** Faults and deployments begin and end within this time, except for long outages. */
 export const FAULTS_MS = 60_000;
 /** After the last of them, every instance has this long to get its share back. */
 export const RECOVERY_MS = 60_000;

@@ -43,6 +43,12 @@ export function harmInFleet(comparison: Comparison): string[] {
   ];
 }
 
+/** The requests that have failed since the last fault of the fleet began. */
+export function failuresInLastFault({ fleet, ours }: Comparison): number {
+  const { fromMs } = fleet.faults.at(-1)!;
+  return ours.filter(({ isOk }, at) => !isOk && fleet.requests[at]!.atMs >= fromMs).length;
+}
+
 /** Both gateways get the same requests, so only those count that fail with one of them. */
 function differencesOf({ ours, baseline }: Comparison): { readonly lost: number; readonly saved: number } {
   return {

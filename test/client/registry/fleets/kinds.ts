@@ -1,6 +1,6 @@
 /** The kinds of fleet. Each is judged by itself, so that a gain in one cannot hide a loss in another. */
 import { SeededRandom } from "../../../helpers/seeded-random.ts";
-import { type Draft, drawFault, drawFleetWithWorkers, drawPeriod, drawVariedFleet, logUniform, times } from "./draw.ts";
+import { type Draft, drawFault, drawFleetWithWorkers, drawPeriod, drawQuickFleet, drawVariedFleet, logUniform, times } from "./draw.ts";
 import { FAULTS_MS, type Fault, type Fleet, type FleetInstance, type Trouble } from "./fleet.ts";
 
 export interface Kind {
@@ -18,6 +18,9 @@ export interface Kind {
 /** The price is that of the one retry after a broken connection, which ends a second process. */
 export const CRASHING_ROUTE: Kind = { name: "a route that crashes", count: 100, draw: withCrashingRoute, price: 0.01 };
 
+/** The baseline loses every read that meets the hung instance, so it is no measure for these. */
+export const HANG_AFTER_OUTAGE: Kind = { name: "an instance that hangs after a long outage", count: 100, draw: withHangAfterOutage };
+
 export const KINDS: readonly Kind[] = [
   { name: "no faults", count: 150, draw: withoutFaults },
   { name: "versions with errors of their own", count: 150, draw: drawVariedFleet },
@@ -25,6 +28,7 @@ export const KINDS: readonly Kind[] = [
   { name: "a broken canary", count: 100, draw: withBrokenCanary },
   { name: "deployments", count: 100, draw: withDeployment },
   { name: "an outage of all instances", count: 150, draw: withOutage },
+  { name: "uneven weights in a zone", count: 50, draw: withUnevenZone },
   // Retries, copies and the share of an ejected instance can fill the queues of the others.
   { name: "busy workers", count: 100, draw: withBusyWorkers, price: 0 },
   { name: "a route that hangs", count: 100, draw: withHangingRoute, price: 0 },
@@ -99,6 +103,30 @@ function withStalledDatabase(random: SeededRandom): Draft {
 function withOutage(random: SeededRandom): Draft {
   const result = random.pick<Trouble["result"]>([500, 503, 521, "reset", "refused"]);
   return atAll(drawRelaxedFleet(random), { result, part: 1, ...drawPeriod(random, 5_000, 40_000) });
+}
+
+/** One, some or all instances fail for up to three minutes. When that is over, one of them or another one hangs. */
+function withHangAfterOutage(random: SeededRandom): Draft {
+  const all = times(random.pick([2, 3, 3, 4, 6]), (at) => at);
+  const fromMs = 40_000;
+  const toMs = fromMs + random.pick([logUniform(random, 2_000, 60_000), random.int(60_000, 180_000)]);
+  const failing = random.pick([[0], [0], [1], all.slice(1), all, all]);
+  const result = random.pick<Trouble["result"]>(["refused", "refused", "refused", "reset", 500, 503]);
+  const hang: Fault = { result: "hang", part: 1, instances: [0], fromMs: toMs, toMs: toMs + 30_000 };
+  const fleet = drawQuickFleet(
+    random,
+    all.map(() => ({ weight: 1, zone: undefined })),
+    hang.toMs,
+  );
+  return { ...fleet, faults: [{ result, part: 1, instances: failing, fromMs, toMs }, hang] };
+}
+
+/** The instance that fails has had most requests of the caller's zone. The others of that zone work. */
+function withUnevenZone(random: SeededRandom): Draft {
+  const light = times(random.int(1, 3), () => ({ weight: random.int(1, 10), zone: "near" }));
+  const fleet = drawQuickFleet(random, [{ weight: random.pick([50, 100, 1_000]), zone: "near" }, ...light, { weight: 100, zone: "far" }]);
+  const result = random.pick<Trouble["result"]>(["refused", "reset", "hang", 500, 503]);
+  return { ...fleet, faults: [{ result, part: 1, instances: [0], fromMs: random.int(10_000, 30_000), toMs: FAULTS_MS }] };
 }
 
 /** Some requests occupy a worker for long, wherever they are sent. Together they need this part of all workers. */
