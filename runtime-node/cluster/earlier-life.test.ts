@@ -39,7 +39,7 @@ test("a founder stops when its former peers call, and does not serve after a res
   for (const n of [1, 2]) await (await start(n, { join: [clients[0]!] })).serving;
   await lose(0, first);
   const second = await start(0);
-  const refusal = { reason: "alreadyStarted", message: expect.stringMatching(/second cluster.*member remove [0-9a-f]+ .*--join/) };
+  const refusal = { reason: "alreadyStarted", message: expect.stringMatching(/second cluster.*--join/) };
   expect(await second.failed).toMatchObject(refusal);
   await expect.poll(async () => (await fetch(`${clients[0]}/v1/kv/k`)).status).toBe(503);
   await second.close();

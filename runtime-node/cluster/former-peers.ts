@@ -8,7 +8,6 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../../adapters/file-storage/replaced-file.ts";
-import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
 import type { Consensus } from "../../core/replica/consensus-port.ts";
 import type { PeerAddress } from "../../core/replica/transport-port.ts";
@@ -73,11 +72,11 @@ export class FormerPeers {
     const { name, peerUrls, directory, consensus, fetchMembers } = this.#options;
     const response = await fetchMembers(url).catch(() => undefined);
     const self = response && membersIn(response).find(({ meta }) => meta.name === name && sameUrls(meta.peerUrls, peerUrls));
-    if (self?.meta.diskId === undefined || self.meta.diskId === consensus.identity.diskId || !/^\d+$/.test(self.id)) return undefined;
+    if (self?.meta.diskId === undefined || self.meta.diskId === consensus.identity.diskId) return undefined;
     const message =
       `this member has started empty and founded a second cluster: the peer at ${url} knows it with other data. ` +
-      `If its volume is missing, mount it. To rejoin, run quorate member remove ${hexId(self.id)} in the first cluster, ` +
-      `move the contents of ${directory} away, and start it with --join. To replace that cluster, stop its members first`;
+      `If its volume is missing, mount it. To rejoin, move the contents of ${directory} away, and start it with --join. ` +
+      "To replace that cluster, stop its members first";
     return new QuorateError("failedPrecondition", "alreadyStarted", message, { url, directory });
   }
 }

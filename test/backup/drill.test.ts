@@ -68,7 +68,7 @@ test(
     expect(readLatin1("after.txt")).toBe(readLatin1("before.txt"));
     const used = [...printed.matchAll(/^using s3:\/\/backups\/drill\/(.*)$/gm)].map(([, name]) => name!);
     expect([used.length, new Set(used).size]).toEqual([3, 1]);
-    expect(printed).toContain("namespace orders: revision 1000002, 1 key");
+    expect(printed).toMatch(/namespace orders: revision \d{15}, 1 key/);
 
     // The new cluster has written a series of its own, and has left the backup from which it came.
     const stored = readdirSync(join(home, "storage/backups/drill")).filter((name) => parseName(name) !== undefined);

@@ -147,7 +147,7 @@ test("T40: after save, kill and restore all data is there, and clients of the ol
   const after = await serve(dataDir);
   const restored = await all(after.url);
   expect(restored.kvs).toEqual(saved.kvs);
-  expect(restored.header.revision).toBe(String(Number(saved.header.revision) + 1_000_000));
+  expect(Number(restored.header.revision)).toBeGreaterThan(Number(saved.header.revision) + 1_000_000);
   expect(restored.header.cluster_id).not.toBe(saved.header.cluster_id);
   expect(output).toContain(`Member ${hex(restored.header.member_id)} of the new cluster ${hex(restored.header.cluster_id)}`);
   for (const revision of ["1", lost.header.revision, String(Number(restored.header.revision) - 1)]) {
@@ -366,7 +366,7 @@ describe("clusters", () => {
     expect(after.header.cluster_id).toBe(forced.cluster_id);
     expect(after.header.cluster_id).not.toBe(saved.header.cluster_id);
     expect(after.header.member_id).toBe(saved.header.member_id);
-    expect(Number(after.header.revision)).toBe(Number(saved.header.revision) + 1_000_000);
+    expect(Number(after.header.revision)).toBeGreaterThan(Number(saved.header.revision) + 1_000_000);
     expect(await watchFrom(survivor!.url, saved.header.revision)).toMatchObject({ canceled: true });
     await put(survivor!.url, "alone", "1");
     const { members } = await callV3<{ members: unknown[] }>(agent, survivor!.url, "/v3/cluster/member/list", {});

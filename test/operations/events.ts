@@ -136,6 +136,7 @@ async function restore(shop: Shop): Promise<number> {
   for (const name of NAMES) renameSync(store.path(`${name}.data`), store.path(`${name}.old`));
   await Promise.all(NAMES.map((name) => store.cli("snapshot", "restore", backup, "--config-file", store.path(`${name}.yaml`))));
   await store.startMembers(NAMES);
+  await store.cli("jobs", "resume", "--endpoints", `${urlOf("a")}/ns/shop`);
   return timed(() => shop.untilComplete());
 }
 

@@ -205,6 +205,8 @@ const PROCEDURES: Readonly<Record<string, () => Promise<unknown>>> = {
     };
     await Promise.all(cluster.members.map(restore));
     await Promise.all(cluster.members.map(({ name }) => cluster.restart(name)));
+    await untilHealthy();
+    await shop.run("jobs resume");
   },
 };
 

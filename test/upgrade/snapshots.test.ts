@@ -41,7 +41,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))(`snapshots of the first release and 
       for (const [by, script] of [first, QUORATE_SCRIPT].entries()) {
         const file = join(folder, `${at}-${by}.snap`);
         await run(script, "snapshot", "save", file, "--endpoints", server.url);
-        expect(await run(script, "snapshot", "restore", file, "--data-dir", `${file}.data`)).toContain("Revision 1000002");
+        expect(await run(script, "snapshot", "restore", file, "--data-dir", `${file}.data`)).toMatch(/Revision \d+, raised from 2;/);
       }
     }
     await Promise.all(servers.map((server) => server.stop()));

@@ -11,7 +11,7 @@ import { SnapshotCursor } from "../../../core/store/snapshot/snapshot-cursor.ts"
 import { readSnapshotInto } from "../../../core/store/snapshot/snapshot-reader.ts";
 import { writeSnapshot } from "../../../core/store/snapshot/snapshot-writer.ts";
 import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
-import { BUMP_REVISION_DEFAULT } from "../../../runtime-node/snapshot/limits.ts";
+import { BUMP_MIN } from "../../../core/store/snapshot/restored-revision.ts";
 import { storeOptions } from "../../../testing/memory-member.ts";
 import type { Handler } from "../../../testing/test-network.ts";
 import type { VirtualTime } from "../../../testing/virtual-time.ts";
@@ -112,14 +112,14 @@ export class Server {
   }
 
   /** Saves the current state as `snapshot restore` would write it: with a higher revision and without history, unless `bump` is 0. */
-  async backUp(bump = BUMP_REVISION_DEFAULT): Promise<void> {
+  async backUp(bump = BUMP_MIN): Promise<void> {
     const { replica } = this.#running!;
     await replica.takeSnapshot(); // only for its metadata, because a backup has another format
     const { meta } = this.#disk.snapshots.at(-1)!;
     const chunks: Uint8Array[] = [];
     for await (const chunk of replica.snapshot()) chunks.push(chunk.slice());
     const totals = await readSnapshotInto(chunks, (options) => new VersionTotaller(options));
-    const renewed = renewedSnapshot(totals, new SnapshotCursor(chunks), { ...totals.header, index: meta.index }, bump);
+    const renewed = renewedSnapshot(totals, new SnapshotCursor(chunks), { ...totals.header, index: meta.index }, { bump });
     this.#backup = new MemoryLogDisk();
     this.#backup.identity = IDENTITY;
     this.#backup.snapshots = [{ meta, chunks: Array.from(writeSnapshot(renewed), (chunk) => chunk.slice()) }];

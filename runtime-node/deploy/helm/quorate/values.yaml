@@ -60,9 +60,9 @@ restore:
   # Secret with the private key of age, for an encrypted backup.
   identitySecretName: ""
   identityKey: identity
-  # Added to the revision. It must exceed the number of writes since the backup, or fencing tokens repeat. Default: 1000000.
+  # Added to the revision; 0 keeps the history. Default: enough that no fencing token repeats.
   bumpRevision: null
-  # Restore a copy that calls no webhooks and writes no backups.
+  # Restore a copy that writes no backups.
   drill: false
 
 # Further settings of the server, named as in docs/reference/configuration.md. A change restarts the members one by one.
