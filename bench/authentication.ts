@@ -20,8 +20,16 @@ export async function enableAuthentication(url: string, grant: (send: Send) => P
     await send("POST", "/v3/auth/user/grant", { user: name, role: name });
   }
   await grant(send);
-  await send("POST", "/v3/auth/enable", {});
+  const { origin, pathname } = new URL(url);
+  await (pathname === "/" ? send : jsonSender(url, await secureDefaultStore(origin)))("POST", "/v3/auth/enable", {});
   await rejects(send("POST", "/v3/kv/put", { key: base64("key") }), /user name is empty/);
+}
+
+/** A namespace can have authentication only if the default store has. @returns the headers of its root */
+async function secureDefaultStore(url: string): Promise<Record<string, string>> {
+  await enableAuthentication(url, async () => {});
+  const { token } = await jsonSender(url)<{ token: string }>("POST", "/v3/auth/authenticate", { name: "root", password: PASSWORD });
+  return { authorization: token };
 }
 
 /** Lets the user read and write the keys with these prefixes. */

@@ -46,11 +46,12 @@ import type { Settings } from "./config/settings.ts";
 import { consoleFiles } from "./console-files.ts";
 import type { Deliveries } from "./drain.ts";
 import { namespaceAdminRoutes } from "./namespace-admin-routes.ts";
+import { checkAuthSwitch } from "./namespace-protection.ts";
 import { type OpenNamespace, ServedNamespaces } from "./namespaces.ts";
 import { NotesFile } from "./observability/cluster-event-file.ts";
 import { debugVarsRoute } from "./observability/debug-vars-route.ts";
 import { logLevelRoute } from "./observability/log-level-route.ts";
-import { withoutNamespaces } from "./observability/without-namespaces.ts";
+import { metricsForClients } from "./observability/client-metrics.ts";
 import type { LocalMember } from "./open-member.ts";
 import { validateOffThread } from "./process/schema-thread.ts";
 import { onTick } from "./process/ticker.ts";
@@ -96,7 +97,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   const files = consoleFiles();
   const rules = namespaceRules(settings);
   const main = store.serve({
-    metrics: settings["hide-namespace-metrics"] ? withoutNamespaces(metrics) : metrics,
+    metrics: metricsForClients(metrics, { member, authenticator, alwaysHides: settings["hide-namespace-metrics"] }),
     routes: [
       ...consoleRoutes(member, files),
       logLevelRoute({ member, authenticator, logger }),
@@ -252,6 +253,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
         quotaBytes,
         watchProgressMs: watchProgressMs(settings),
         needsNamespaceUrls: namespace !== undefined,
+        checkAuthSwitch: (enables) => checkAuthSwitch(local.replica, namespace, enables),
         hasV2: settings["enable-v2"],
         release: settings["gateway-release"],
         onNotice: (message, details) => onNotice("info", message, details),

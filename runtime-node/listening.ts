@@ -16,6 +16,7 @@ import { LISTENER_TIMES } from "../adapters/node-http/limits.ts";
 import { throttleLog, throttleRefusals } from "./observability/log-throttle.ts";
 import type { MemberApp } from "./member-app.ts";
 import type { LocalMember } from "./open-member.ts";
+import type { ProtectedMode } from "./protected-mode.ts";
 import { clock, every } from "./timing.ts";
 import { refuseNamespaceCall } from "./namespaces.ts";
 
@@ -31,12 +32,18 @@ export interface Listeners {
 }
 
 /** Starts to accept connections, and advertises the client URLs to the cluster. */
-export async function openListeners(local: LocalMember, apis: Apis, app: MemberApp, cleanup: CleanupStack): Promise<Listeners> {
+export async function openListeners(
+  local: LocalMember,
+  apis: Apis,
+  app: MemberApp,
+  guard: ProtectedMode,
+  cleanup: CleanupStack,
+): Promise<Listeners> {
   const { settings, limits, onNotice, requestBudget, buffers, tls, scheduler } = local;
   const { pipeline } = app;
   const host = hostOf(process.versions);
   const listeners: HttpListener[] = [];
-  const grpc = grpcServer(local, apis, app);
+  const grpc = grpcServer(local, apis, app, guard);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.tracker.shed(), 0) });
   cleanup.defer(() => untilPeersAreAnswered(local));
   cleanup.defer(() => Promise.all([grpc.close(() => untilWritesEnd(local)), ...listeners.map((listener) => listener.close())]));
@@ -99,6 +106,7 @@ function grpcServer(
   { settings, limits, logger, tls, buffers, scheduler }: LocalMember,
   { member, main, namespaces }: Apis,
   { pipeline, hono }: MemberApp,
+  guard: ProtectedMode,
 ): GrpcServer {
   const { served } = main;
   return new GrpcServer({
@@ -113,6 +121,7 @@ function grpcServer(
     keepAlive: keepAliveTimes(settings),
     certificateNameOf: (socket) => tls?.certificateNameOf(socket),
     refusePage: (request) => served.access.refusePage(request),
+    guardOpenStore: (client) => guard.refuse(client),
     storeOf: (head) => {
       const store = namespaces === undefined ? refuseNamespaceCall(head) : namespaces.ofCall(head);
       if (isQuorateError(store)) return store;

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type IncomingHttpHeaders, type OutgoingHttpHeaders, connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../client/client.ts";
 import { ascii } from "../core/bytes/bytes.ts";
@@ -215,14 +215,22 @@ describe("users", () => {
   };
 
   test("of a namespace, and their tokens, have no permissions in another one", async () => {
-    await addRoot("safe");
+    const own = await start(SERVING, "users");
+    url = own.urls[0]!;
+    onTestFinished(async () => {
+      url = server.urls[0]!;
+      await own.close();
+    });
+    await addRoot("default");
+    const login = await send("POST", "/v3/auth/authenticate", '{"name":"root","password":"pw"}');
+    const admin = { authorization: (JSON.parse(login.text) as { token: string }).token };
+    await addRoot("safe", admin);
     expect(await statusOf("GET", "/ns/safe/v1/kv/k")).toBe(401);
     expect(await statusOf("GET", "/ns/safe/v1/kv/k", undefined, ROOT)).toBe(404);
-    expect(await statusOf("GET", "/ns/one/v1/kv/k")).toBe(200);
     const given = await send("POST", "/ns/safe/v1/tokens", '{"allow":["kv:*:read"],"ttl":"1h"}', ROOT);
     const { token } = JSON.parse(given.text) as { token: string };
     expect(await statusOf("GET", "/ns/safe/v1/kv/k", undefined, { authorization: `Bearer ${token}` })).toBe(404);
-    await addRoot("other");
+    await addRoot("other", admin);
     expect(await statusOf("GET", "/ns/other/v1/kv/k", undefined, { authorization: `Bearer ${token}` })).toBe(401);
   });
 

@@ -42,6 +42,7 @@ import { refuseInterrupted, removeRestoreFolder } from "./snapshot/directory-swa
 import { finishNewCluster, forceNewCluster } from "./snapshot/force-new-cluster.ts";
 import { clock, every, randomBytes, nodeScheduler } from "./timing.ts";
 import { certificatesInUse } from "./tls/certificate-expiry.ts";
+import { checkClientsAreNoPeers } from "./tls/shared-authority.ts";
 import { clientTls, memberTls } from "./tls/tls-settings.ts";
 
 const DAY_MS = 86_400_000;
@@ -70,7 +71,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
   let onRemoved: () => void = () => {};
   const removed = new Promise<void>((settle) => (onRemoved = settle));
   const peers = { tls: security.peerTls, connectionsMax: limits.descriptors.peers, logBytes: limits.shares.logBytes };
-  const { consensus, transport, checkFounders } = consensusOf(settings, tracing.storage(storage), logger, peers, rootPassword);
+  const { consensus, transport, ...checks } = consensusOf(settings, tracing.storage(storage), logger, peers, rootPassword);
   const [version, commit] = [packageVersion(), packageCommit()];
   const shared = sharedSettingsOf(settings);
   const everyMs = parseDuration(settings["backup-every"])!;
@@ -119,15 +120,17 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     await replica.start();
   } catch (error) {
     await storage.close(); // releases the directory, so that a program can start the member again
+    await checks.cleanUpAfter(error);
     throw error;
   }
   cleanup.defer(() => replica.stop());
+  void checks.mustStop.then((error) => replica.stop().finally(() => onFailed(error)));
   await removeRestoreFolder(directory);
   refuseOtherDirectory(directory, consensus.members(), consensus.identity.memberId, {
     name: settings.name,
     peerUrls: settings["initial-advertise-peer-urls"],
   });
-  await checkFounders(); // before the first tick, which could start an election
+  await checks.checkFounders(); // before the first tick, which could start an election
 
   const pauses = new PauseMeter(() => clock.monotonicMs());
   cleanup.defer(measurePauses(pauses));
@@ -198,6 +201,7 @@ async function openSecurity(settings: Settings, directory: string, logger: Logge
   const tlsHost = { directory, sources: [], log: logCallback(logger), nowMs: () => clock.wallMs() };
   const tls = await clientTls(settings, tlsHost);
   const peerTls = await memberTls(settings, tlsHost);
+  checkClientsAreNoPeers(settings, tls, peerTls);
   const signedTokens = await signedTokensOf(settings["auth-token"], () => clock.wallMs());
   const identities = await identitiesOf(settings["trusted-issuers"], {
     logger,

@@ -11,10 +11,10 @@ import { ROOT } from "../core/store/auth/auth-store.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { decodeText } from "./config/saved-text.ts";
 import type { Logger } from "./observability/logger.ts";
+import { CONSENT, hasConsent } from "./protected-mode.ts";
 import { sleepMs } from "./timing.ts";
 
 const PASSWORD = "ETCD_ROOT_PASSWORD";
-const ALLOW_NONE = "ALLOW_NONE_AUTHENTICATION";
 const RETRY_MS = 100;
 
 /**
@@ -34,10 +34,10 @@ export function rootPasswordIn(
     warn?.(`${source} has leading or trailing whitespace or several lines; all of that is part of the password`);
   }
   if (password !== "") return password;
-  const allowed = (environment[ALLOW_NONE] ?? "").trim();
-  if (/^(?:yes|true|1)$/i.test(allowed)) return undefined;
-  const advice = `set ${PASSWORD} to the password of the user root, or ${ALLOW_NONE}=yes to run without authentication`;
-  if (allowed !== "") throw new ConfigError(`${ALLOW_NONE} is ${JSON.stringify(allowed)}, but there is no password: ${advice}`);
+  if (hasConsent(environment)) return undefined;
+  const allowed = (environment[CONSENT] ?? "").trim();
+  const advice = `set ${PASSWORD} to the password of the user root, or ${CONSENT}=yes to run without authentication`;
+  if (allowed !== "") throw new ConfigError(`${CONSENT} is ${JSON.stringify(allowed)}, but there is no password: ${advice}`);
   // Probably a secret that failed to load.
   if (environment[PASSWORD] !== undefined) throw new ConfigError(`${PASSWORD} is empty: ${advice}`);
   return undefined;

@@ -246,7 +246,8 @@ function explain(error: unknown, settings: Settings): string {
   const code = error instanceof Error && "code" in error ? error.code : undefined;
   const isOfAddress = error instanceof Error && "address" in error && "port" in error && Number(error.port) >= 0;
   const socket = error instanceof Error && "address" in error ? String(error.address) : "the address";
-  const address = isOfAddress ? `${socket}:${String(error.port)}` : socket;
+  const host = socket === "::" ? "0.0.0.0" : socket; // see listen-host.ts
+  const address = isOfAddress ? `${host}:${String(error.port)}` : socket;
   const flag = flagWith(settings, isOfAddress ? String(error.port) : "");
   switch (code) {
     case "EADDRINUSE":

@@ -20,10 +20,10 @@ import { type AppOptions, MemberApp } from "./member-app.ts";
 import { resolveLimits } from "./member-limits.ts";
 import { type Logger, createLogger } from "./observability/logger.ts";
 import { lazyMetrics, metricsSources } from "./observability/member-metrics.ts";
-import { openWarning } from "./observability/open-addresses.ts";
 import { openMember } from "./open-member.ts";
 import { useFastBytes } from "./process/buffer-copier.ts";
 import { onTick } from "./process/ticker.ts";
+import { checkPeerAccess, protectedModeOf } from "./protected-mode.ts";
 import { enableAuthentication } from "./root-password.ts";
 import { sleepMs } from "./timing.ts";
 
@@ -82,11 +82,12 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     jobsAfter,
     ...appOptions
   }: ServerOptions = "warn" in options ? { logger: options } : options;
-  checkArguments(given, appOptions, logger);
+  checkArguments(given, appOptions);
   const settings = settingsOf(given);
   useFastBytes();
   const host = hostOf(process.versions);
   refuseOn(host, settings);
+  checkPeerAccess(settings, process.env);
   const lack = missingFeatures(host);
   if (lack !== undefined) logger.warn(lack);
   const startBackups =
@@ -100,8 +101,10 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     const metrics = lazyMetrics(local.scheduler, cleanup, async () => ({ ...metricsSources(local, apis, await listening), backups }));
     const securing = rootPassword === undefined ? undefined : enableAuthentication(local.replica, rootPassword, logger);
     const apis: Apis = buildApis(local, metrics, cleanup, securing?.isLocked);
-    const app = new MemberApp({ ...apis.http, store: apis.main.served, namespaces: apis.namespaces }, appOptions);
-    const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
+    const guard = protectedModeOf(local, process.env);
+    const stores = { store: apis.main.served, namespaces: apis.namespaces };
+    const app = new MemberApp({ ...apis.http, ...stores, guardOpenStore: (request) => guard.refuseHttp(request) }, appOptions);
+    const listening: Promise<Listeners> = openListeners(local, apis, app, guard, cleanup);
     const { clientUrls, allUrls } = await listening;
     let runsJobs = jobsAfter === undefined;
     void jobsAfter?.then(() => (runsJobs = true));
@@ -120,8 +123,9 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
       app: app.hono,
       serving: Promise.all([securing?.done, untilServing(replica)]).then(() => {
         // Only now is it certain that all changes to users have been applied.
-        const warning = openWarning(allUrls, tls?.requiresCertificate === true, replica.store.auth);
-        if (warning !== undefined) logger.warn(warning);
+        guard.hasCaughtUp = true;
+        const reason = allUrls.map((url) => guard.reasonAt(formatUrl(url))).find((one) => one !== undefined);
+        if (reason !== undefined) logger.warn(reason);
       }),
       failed: local.failed,
       removed: local.removed,
@@ -139,13 +143,15 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
   }
 }
 
-/** Ignored middleware could leave the store unprotected. Unknown settings only get a warning, because releases before 0.3 accepted them. */
-function checkArguments(given: Partial<Settings>, options: AppOptions, logger: Logger): void {
-  for (const name of Object.keys(given)) {
+/** An ignored setting or middleware could leave the store unprotected. */
+function checkArguments(given: Partial<Settings>, options: AppOptions): void {
+  for (const [name, value] of Object.entries(given)) {
+    if (value === undefined) continue;
     if (APP_OPTIONS.includes(name)) throw new ConfigError(`"${name}" belongs in the second argument: startServer(settings, { ${name} })`);
-    if (!SETTING_NAMES.some((known) => known === name)) logger.warn(`the unknown setting "${name}" is ignored`);
+    if (!SETTING_NAMES.some((known) => known === name))
+      throw new ConfigError(`unknown setting "${name}": settings are named like the flags of quorate serve, such as "data-dir"`);
   }
-  const unknown = Object.keys(options).find((name) => !APP_OPTIONS.includes(name));
+  const unknown = Object.entries(options).find(([name, value]) => value !== undefined && !APP_OPTIONS.includes(name))?.[0];
   if (unknown !== undefined) throw new ConfigError(`unknown option "${unknown}"; expected ${APP_OPTIONS.join(", ")} or logger`);
   const { middleware = [] } = options;
   if (!Array.isArray(middleware) || middleware.some((handler) => typeof handler !== "function"))

@@ -89,6 +89,8 @@ export class Connection implements CallHost, ConnectionHost {
   readonly largeRequests: LargeRequests;
   readonly compressor: Compressor;
   readonly scheduler: Scheduler;
+  /** Whether the socket uses TLS. The scheme of a call is only what its client claims. */
+  readonly isSecure: boolean;
   /** Resolves when the socket and all streams are closed. */
   readonly untilClosed: Promise<void>;
   #resolveClosed!: () => void;
@@ -111,6 +113,7 @@ export class Connection implements CallHost, ConnectionHost {
     this.onInternalError = options.onInternalError;
     this.certificateName = options.certificateNameOf?.(socket);
     this.from = addressOf(socket);
+    this.isSecure = "encrypted" in socket;
     this.heldBytes = new MemoryBudget(HELD_BYTES_MAX, owner.allHeldBytes);
     this.unsentBytes = new MemoryBudget(options.unsentBytesMax ?? UNSENT_BYTES_MAX, owner.allUnsentBytes);
     this.#keepAlive = options.keepAlive;

@@ -47,6 +47,8 @@ export interface GrpcServerOptions extends MethodDeps, GrpcStore, ConnectionOpti
   readonly refusePage?: (request: PageRequest) => ApiReply | undefined;
   /** Selects the store of a call. All stores have the same services. undefined, the default, selects the store of these options. */
   readonly storeOf?: (head: RequestHead) => GrpcNamespace | QuorateError | undefined;
+  /** Checks the connection of a call to a store whose authentication is off. Default: all are served. */
+  readonly guardOpenStore?: (client: { readonly from: string | undefined; readonly isSecure: boolean }) => QuorateError | undefined;
   /** Maximum number of concurrent calls of all connections. Default: `CALLS_MAX`. */
   readonly callsMax?: number;
   /** Maximum size of all incomplete messages, and of all replies that clients have not read yet, in bytes. Default: 512 MiB and 1 GiB. */
@@ -242,14 +244,15 @@ export class GrpcServer {
     if (!this.#admit(call)) return;
     const store = this.#options.storeOf?.(head);
     if (isQuorateError(store)) return call.fail(store);
-    const refusal = store?.rate?.admit();
+    const { authenticator } = store ?? this.#options;
+    const refusal = (authenticator.isEnabled ? undefined : this.#options.guardOpenStore?.(connection)) ?? store?.rate?.admit();
     if (refusal !== undefined) return call.fail(refusal);
     over = store?.open?.add((why) => call.fail(why)) ?? null;
     const starter = store === undefined ? method.start : this.#starterIn(store, head.path);
     const start = (): void => {
       if (!call.isOver) connection.start(method, starter, call);
     };
-    const preparing = (store ?? this.#options).authenticator.prepare(call);
+    const preparing = authenticator.prepare(call);
     if (preparing === undefined) return start();
     preparing.then(start).catch((error: unknown) => call.fail(error));
   }

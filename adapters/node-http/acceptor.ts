@@ -9,6 +9,7 @@ import type { Scheduler } from "../../core/flow/scheduler.ts";
 import { removeAbandoned } from "./connections/socket-file.ts";
 import type { ListenerCounts, Runtime } from "./connection-tracker.ts";
 import { HEADER_BYTES_MAX, type ListenerTimes, TCP_KEEPALIVE_MS } from "./limits.ts";
+import { listenHost } from "./listen-host.ts";
 import { type SplitOptions, splitProtocols } from "./protocol-split.ts";
 
 /** The TLS configuration of a listener. */
@@ -36,6 +37,14 @@ export interface AcceptorOptions extends Pick<SplitOptions, "onHttp1" | "onHttp2
 /** The reply to plain HTTP on a TLS port, with the same text as Go's servers. */
 const HTTPS_REQUIRED =
   "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+
+/**
+ * Reads the address of a TCP client, which Node then caches. One that has already reset the connection has none, and its requests would
+ * pass for those of a Unix socket.
+ */
+function closeIfAnonymous(socket: Socket): void {
+  if (socket.remoteAddress === undefined) socket.destroy();
+}
 
 export class Acceptor {
   readonly server: HttpServer | HttpsServer;
@@ -83,7 +92,9 @@ export class Acceptor {
       handshakeTimeout: times.handshake,
       ALPNProtocols: onHttp2 === undefined ? ["http/1.1"] : ["h2", "http/1.1"],
     });
-    server.prependListener("connection", (socket: Socket) => void socket.remoteAddress); // Node caches it, for `#refuseTls`
+    server.prependListener("secureConnection", (socket: Socket) => {
+      if (tcpSocketOf(socket)?.remoteAddress !== undefined) closeIfAnonymous(socket);
+    });
     server.removeAllListeners("tlsClientError"); // Node's own handler replies in plain HTTP
     server.on("tlsClientError", (error, socket) => this.#tlsError(error, socket));
     return server;
@@ -111,10 +122,12 @@ export class Acceptor {
   /** @returns the port; 0 for a Unix socket @throws the system's error, such as EADDRINUSE or EACCES */
   async listen(at: Pick<ListenOptions, "host" | "port" | "path">): Promise<number> {
     const { server } = this;
+    const { host, ...where } = at;
     if (at.path !== undefined) await removeAbandoned(at.path);
+    else server.prependListener("connection", closeIfAnonymous);
     return new Promise((resolve, reject) => {
       server.once("error", reject);
-      server.listen({ ...at, backlog: 1024 }, () => {
+      server.listen({ ...where, ...listenHost(host), backlog: 1024 }, () => {
         // From now on an error is a failed accept, for example for lack of file descriptors. The server keeps listening.
         server.off("error", reject).on("error", (error) => this.#dropped(error.message));
         const address = server.address();

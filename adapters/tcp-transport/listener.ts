@@ -7,6 +7,7 @@ import { createServer as createTlsServer } from "node:tls";
 import { QuorateError } from "../../core/errors.ts";
 import type { NodeId } from "../../core/raft/types.ts";
 import { must } from "../../core/invariant.ts";
+import { listenHost } from "../node-http/listen-host.ts";
 import { guardCertificates } from "../node-tls/certificate-guard.ts";
 import { HANDSHAKE_MS_MAX } from "./handshake.ts";
 import type { PeerTls } from "./peer-tls.ts";
@@ -83,7 +84,7 @@ export class Listener {
       server.on("connection", (socket) => this.#arrived(socket));
       await new Promise<void>((resolve, reject) => {
         server.once("error", (cause) => reject(errListen(`${host}:${port}`, cause)));
-        server.listen(port, host, resolve);
+        server.listen({ ...listenHost(host), port }, resolve);
       });
       server.on("error", (error) => this.#options.onRefused({ remote: "listener", reason: error.message }));
       this.#servers.push(server);

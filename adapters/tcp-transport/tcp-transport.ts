@@ -58,6 +58,10 @@ export interface TcpTransportOptions {
   readonly snapshotStallMs?: number;
   /** Maximum number of incoming connections. */
   readonly connectionsMax?: number;
+  /** Checks the IP address of each incoming connection. @returns the reason to refuse it. Default: all are accepted */
+  readonly refuseAddress?: (remote: string) => string | undefined;
+  /** Called with the unverified claim of each process that connects as a member. */
+  readonly onCaller?: ((caller: PeerAddress) => void) | undefined;
   /** Called for each rejected peer. */
   readonly onRefused?: (refusal: RefusedConnection) => void;
   /** Called when a peer becomes reachable or unreachable, and when the reason for that changes. `problem` is null if it is reachable. */
@@ -355,9 +359,14 @@ export class TcpTransport implements Transport {
   // ---- Incoming connections
 
   #accept(socket: Socket): void {
+    const remote = socket.remoteAddress ?? "?";
+    const reason = this.#options.refuseAddress?.(remote);
+    if (reason !== undefined) {
+      socket.destroy();
+      return this.#reject({ remote, reason });
+    }
     this.#accepted.set(socket, null);
     socket.on("close", () => this.#accepted.delete(socket));
-    const remote = socket.remoteAddress ?? "?";
     let from: NodeId | null = null;
     let calls: Calls | null = null;
     const timer = setTimeout(() => link.close(new FrameError("handshake timeout")), HANDSHAKE_MS_MAX);
@@ -370,6 +379,7 @@ export class TcpTransport implements Transport {
         clearTimeout(timer);
         const hello = Hello.safeParse(value);
         if (!hello.success) throw new FrameError("invalid handshake");
+        if (hello.data.purpose === "messages") this.#options.onCaller?.({ id: hello.data.from, urls: hello.data.urls ?? [] });
         const refusal = this.#check(hello.data);
         if (refusal !== null) {
           this.#reject({ remote, member: hello.data.from, reason: refusal.message });

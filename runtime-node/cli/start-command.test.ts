@@ -9,7 +9,7 @@ test("on another machine, the member listens at its advertised address", () => {
     "quorate serve --name d --data-dir d.data --listen-peer-urls http://10.0.0.4:2380 --initial-advertise-peer-urls http://10.0.0.4:2380 " +
       "--listen-client-urls http://10.0.0.4:2379 --initial-cluster-state existing --initial-cluster a=http://10.0.0.1:2380,d=http://10.0.0.4:2380",
   );
-  expect(startAdvice(["http://10.0.0.4:2380"], others)).toEqual([]);
+  expect(startAdvice(["http://10.0.0.4:2380"], others)).toEqual([expect.stringContaining("ALLOW_NONE_AUTHENTICATION=yes")]);
 });
 
 test("host names bind all interfaces, ports follow the other members, and values are shell-quoted", () => {
@@ -26,7 +26,9 @@ test("host names bind all interfaces, ports follow the other members, and values
 test("members that advertise only loopback addresses are reported", () => {
   const others = [member("default", "http://localhost:2380", "http://127.0.0.1:2379")];
   expect(startCommand("b", ["http://10.0.0.4:2380"], others)).not.toContain("client");
-  expect(startAdvice(["http://10.0.0.4:2380"], others)).toEqual([expect.stringContaining("quorate member update default --peer-urls")]);
+  expect(startAdvice(["http://10.0.0.4:2380"], others)).toContainEqual(
+    expect.stringContaining("quorate member update default --peer-urls"),
+  );
   expect(startAdvice(["http://127.0.0.1:22380"], others)).toEqual([]);
 });
 

@@ -71,6 +71,8 @@ export function startAdvice(peerUrls: readonly string[], others: readonly Starte
   if (others.some(({ clientUrls }) => clientUrls.some((url) => url.startsWith("https:"))))
     advice.push("Add the certificate for clients: --cert-file and --key-file.");
   if (peerUrls.every(isLocal)) return advice;
+  if (peerUrls.some((url) => url.startsWith("http:")))
+    advice.push("Its peer address has no certificates, so all members need ALLOW_NONE_AUTHENTICATION=yes.");
   for (const { name, peerUrls: known } of others.filter((one) => one.peerUrls.every(isLocal))) {
     advice.push(
       `The new member cannot reach ${name} at ${known.join(",")}, which is an address of its own machine: restart ${name} with --listen-peer-urls http://0.0.0.0:PORT, run quorate member update ${name} --peer-urls http://ADDRESS:PORT, and use this address in the command above.`,

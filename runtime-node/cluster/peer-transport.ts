@@ -1,10 +1,11 @@
 /** Creates the transport between members from the settings: addresses and certificates. */
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
-import { TcpTransport } from "../../adapters/tcp-transport/tcp-transport.ts";
+import { TcpTransport, type TcpTransportOptions } from "../../adapters/tcp-transport/tcp-transport.ts";
 import { parseClientUrl } from "../config/client-url.ts";
 import { errNoLeader } from "../../core/errors.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
 import type { Settings } from "../config/settings.ts";
+import { peerGuard } from "../protected-mode.ts";
 import { NO_CLUSTER } from "./bootstrap.ts";
 import type { PeerLog } from "./peer-log.ts";
 
@@ -23,7 +24,7 @@ export interface PeerIdentity {
   readonly amnesiac: () => boolean;
 }
 
-export interface PeerConnections {
+export interface PeerConnections extends Pick<TcpTransportOptions, "onCaller"> {
   /** Needed if an address is https; see `memberTls`. */
   readonly tls: PeerTls | undefined;
   /** Maximum number of connections from other members. */
@@ -38,8 +39,10 @@ export function peerTransport(settings: Settings, identity: PeerIdentity, log: P
     urls: () => settings["initial-advertise-peer-urls"],
     addresses: urls.map(parseClientUrl),
     connectionsMax,
+    refuseAddress: peerGuard(settings, process.env),
     snapshotBytesPerSecond: SNAPSHOT_BYTES_PER_SECOND,
     onRefused: (refusal) => log.onRefused(refusal),
+    onCaller: connections.onCaller,
     onPeer: (peer, problem) => log.onPeer(peer, problem),
     ...(tls === undefined ? {} : { tls }),
   });

@@ -33,7 +33,8 @@ export function formatUrl({ host, port, secure, socket }: ClientUrl): string {
 export function advertised(url: ClientUrl): string {
   if (url.host !== "0.0.0.0" && url.host !== "::") return formatUrl(url);
   const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  const outward = addresses.find(({ family, internal }) => !internal && family === "IPv4");
+  const usable = addresses.filter(({ internal, scopeid }) => !internal && !scopeid); // a scope marks a link-local address
+  const outward = usable.find(({ family }) => family === "IPv4") ?? usable[0];
   return formatUrl({ ...url, host: outward?.address ?? "127.0.0.1" });
 }
 

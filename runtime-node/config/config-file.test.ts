@@ -10,6 +10,7 @@ import { CONFIGURATION_PAGE } from "../../scripts/configuration-page.ts";
 import { parseConfig, readConfigFile } from "./config-file.ts";
 import { readSettings } from "./config.ts";
 
+const TLS = { "listen-client-urls": "https://127.0.0.1:2379", "listen-peer-urls": "https://127.0.0.1:2380" };
 const settingsOf = (text: string, flags = {}, environment = {}) => readSettings(flags, environment, parseConfig(text, "q.yaml"));
 
 describe("a settings file", () => {
@@ -36,7 +37,7 @@ describe("a settings file", () => {
 
   test("accepts etcd's TLS sections", () => {
     const text = "client-transport-security:\n  cert-file: a.pem\n  client-cert-auth: true\npeer-transport-security:\n  cert-file: b.pem\n";
-    expect(settingsOf(text)).toMatchObject({ "cert-file": "a.pem", "client-cert-auth": true, "peer-cert-file": "b.pem" });
+    expect(settingsOf(text, TLS)).toMatchObject({ "cert-file": "a.pem", "client-cert-auth": true, "peer-cert-file": "b.pem" });
   });
 
   test("keeps the spelling of text that looks like a number", () => {
@@ -87,7 +88,7 @@ describe("a settings file", () => {
       "snapshot-count: 5000.0",
       "auto-compaction-retention: 1 H",
       "log-format: ｊｓｏｎ",
-      "listen-client-urls: HTTP://Localhost:1/, http://[::1]:2,",
+      "listen-client-urls: HTTP://Localhost:1/, https://[::1]:2,",
     ].join("\n");
     expect(settingsOf(text)).toMatchObject({
       name: "a",
@@ -101,7 +102,7 @@ describe("a settings file", () => {
       "quota-backend-bytes": 8 * 2 ** 30,
       "snapshot-count": 5_000,
       "log-format": "json",
-      "listen-client-urls": ["http://Localhost:1/", "http://[::1]:2"],
+      "listen-client-urls": ["http://Localhost:1/", "https://[::1]:2"],
     });
   });
 
@@ -223,7 +224,7 @@ test("a settings file can have aliases and merge keys", () => {
     "client-transport-security: &tls { cert-file: a.pem, key-file: a.key }",
     "peer-transport-security: { <<: *tls, cert-file: b.pem }",
   ].join("\n");
-  expect(settingsOf(text)).toMatchObject({ "initial-cluster-token": "a", "peer-cert-file": "b.pem", "peer-key-file": "a.key" });
+  expect(settingsOf(text, TLS)).toMatchObject({ "initial-cluster-token": "a", "peer-cert-file": "b.pem", "peer-key-file": "a.key" });
 });
 
 test("a member of Object.prototype is an unknown setting", () => {

@@ -10,9 +10,10 @@ import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
 import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
 import { checkBackups } from "../backup/backup-settings.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
+import { refuseUnusedCertificates } from "./certificate-rules.ts";
 import { ConfigError } from "./config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
-import { defaultVariableOf, isDataInDefault, refuseOpenDefault } from "./deployment-defaults.ts";
+import { defaultVariableOf, isDataInDefault } from "./deployment-defaults.ts";
 import { ETCD_ONLY_FLAGS, fateOf, formerName } from "./etcd-flags.ts";
 import { hasTypographicQuotes, lookAlikeIn } from "./look-alikes.ts";
 import { withoutQuotes } from "./quotes.ts";
@@ -86,7 +87,7 @@ export function resolveAll(inputs: SettingInputs): MemberSettings {
   initialCluster(settings, sources.get("initial-cluster"));
   checkTiming(settings, sources.get("election-timeout"));
   checkBackups(settings, (name) => sources.get(name) ?? `--${name}`);
-  refuseOpenDefault(settings, sources);
+  refuseUnusedCertificates(settings, (name) => sources.get(name) ?? `--${name}`);
   return { ...resolved, notes };
 }
 

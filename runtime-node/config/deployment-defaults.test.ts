@@ -34,7 +34,6 @@ test.each([
 ])("%s does not bypass required certificates", (variable, setting, rule) => {
   const shipped = { [variable]: "http://0.0.0.0:1" };
   expect(() => read(shipped, rule)).toThrow(`set ${setting}, for example to https://0.0.0.0:1`);
-  expect(() => read(shipped, `${rule}\n${setting}: http://0.0.0.0:1`)).not.toThrow();
 });
 
 describe("data in the default directory", () => {

@@ -1,9 +1,8 @@
 /** Rules for `QUORATE_DEFAULT_…`, with which an image or a unit replaces a built-in default without overriding the operator's settings. */
 import { resolve } from "node:path";
-import { parseClientUrl } from "./client-url.ts";
 import { ConfigError } from "./config-error.ts";
 import { isSameDirectory, memberDataIn } from "./member-directory.ts";
-import { type SettingName, type Settings, variableOf } from "./settings.ts";
+import { type SettingName, variableOf } from "./settings.ts";
 
 /** The default of `--data-dir` is `QUORATE_DEFAULT_DATA_DIR`. */
 export function defaultVariableOf(name: SettingName): string {
@@ -31,25 +30,4 @@ export function isDataInDefault(byDefault: string, configured: string, source: s
     `${source} is ${configured}, but the default directory ${byDefault} has a member's data too: ` +
       `move the outdated data away, or choose one with ${variableOf("data-dir")}`,
   );
-}
-
-/** The settings that require a certificate from those who connect to each kind of address. */
-export const CERTIFICATE_RULES = [
-  ["listen-client-urls", ["client-cert-auth", "trusted-ca-file"]],
-  ["listen-peer-urls", ["peer-client-cert-auth", "peer-trusted-ca-file"]],
-] as const;
-
-/** @throws ConfigError if the operator requires certificates, and a default address would accept everyone without one */
-export function refuseOpenDefault(settings: Settings, sources: ReadonlyMap<SettingName, string>): void {
-  for (const [address, rules] of CERTIFICATE_RULES) {
-    const variable = defaultVariableOf(address);
-    if (sources.get(address) !== variable) continue;
-    const plain = settings[address]?.find((url) => !parseClientUrl(url).secure);
-    const rule = rules.find((name) => Boolean(settings[name]));
-    if (plain === undefined || rule === undefined) continue;
-    throw new ConfigError(
-      `${sources.get(rule)} is set, but the default address ${plain} (${variable}) has no TLS and would require no certificate: ` +
-        `set ${address}, for example to ${plain.replace("://", "s://")}`,
-    );
-  }
 }

@@ -70,9 +70,9 @@ describe("the file in --config-file, beside variables that etcd would ignore", (
   const readOwn = (variables: Record<string, string>): MemberSettings => serveSettings(["--config-file=own.yml"], variables);
   const OPEN = { ETCD_LISTEN_CLIENT_URLS: "http://127.0.0.1:1" };
 
-  test("requires its certificates, unless our own variable lifts that", () => {
+  test("requires its certificates", () => {
     expect(() => readOwn(OPEN)).toThrow("but ETCD_LISTEN_CLIENT_URLS would lift that");
-    expect(readOwn({ QUORATE_LISTEN_CLIENT_URLS: OPEN.ETCD_LISTEN_CLIENT_URLS }).warnings).toHaveLength(1);
+    expect(() => readOwn({ QUORATE_LISTEN_CLIENT_URLS: OPEN.ETCD_LISTEN_CLIENT_URLS })).toThrow("no address has TLS");
   });
 
   test("never loses its data to an empty directory", () => {

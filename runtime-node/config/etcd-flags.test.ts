@@ -15,6 +15,9 @@ const workingDirectory = process.cwd();
 beforeAll(() => process.chdir(tempDir("fates")));
 afterAll(() => process.chdir(workingDirectory));
 
+/** Default addresses with TLS, without which the settings for certificates are refused. */
+const TLS = { QUORATE_DEFAULT_LISTEN_CLIENT_URLS: "https://127.0.0.1:2379", QUORATE_DEFAULT_LISTEN_PEER_URLS: "https://127.0.0.1:2380" };
+
 function withFile(text: string, environment: Record<string, string> = {}): MemberSettings {
   writeFileSync(FILE, text);
   return serveSettings([], { ...environment, ETCD_CONFIG_FILE: FILE });
@@ -31,7 +34,7 @@ function outcomeOf(read: () => MemberSettings): string {
   const withoutSource = (line: string): string => line.replace(/^.*? (?=has no effect|is not supported)/, "");
   try {
     const { settings, notes } = read();
-    const defaults = readSettings({}, {});
+    const defaults = readSettings({}, TLS);
     const changed = SETTING_NAMES.filter((name) => String(settings[name]) !== String(defaults[name]));
     return [...changed.map((name) => `${name} is ${String(settings[name])}`), ...notes.map(withoutSource)].join("\n");
   } catch (error) {
@@ -42,9 +45,9 @@ function outcomeOf(read: () => MemberSettings): string {
 
 /** The outcome of a value, which must be the same in each form. */
 function fateOf(name: string, value: string): string {
-  const asFlag = outcomeOf(() => serveSettings([`--${name}=${value}`]));
-  const asVariable = outcomeOf(() => serveSettings([], { [variableOf(name)]: value }));
-  const inFile = outcomeOf(() => withFile(fileWith(PATHS_IN_FILES.get(name) ?? name, value)));
+  const asFlag = outcomeOf(() => serveSettings([`--${name}=${value}`], TLS));
+  const asVariable = outcomeOf(() => serveSettings([], { ...TLS, [variableOf(name)]: value }));
+  const inFile = outcomeOf(() => withFile(fileWith(PATHS_IN_FILES.get(name) ?? name, value), TLS));
   expect({ asVariable, inFile }).toEqual({ asVariable: asFlag, inFile: asFlag });
   return asFlag;
 }
@@ -117,7 +120,7 @@ describe("as a flag, as a variable and in a file", () => {
 });
 
 test.each(ONLY_IN_FILES)("%s is accepted with a log line", (path) => {
-  expect(outcomeOf(() => withFile(fileWith(path, "true")))).toMatch(NO_EFFECT);
+  expect(outcomeOf(() => withFile(fileWith(path, "true"), TLS))).toMatch(NO_EFFECT);
 });
 
 test("no variable of etcd is reported as unknown", () => {
@@ -180,7 +183,7 @@ socket-options:
       ["--experimental-initial-corrupt-check=true", "--experimental-watch-progress-notify-interval=5s"],
       ["--feature-gates=InitialCorruptCheck=true", "--watch-progress-notify-interval=5s"],
     ]) {
-      const { settings, notes } = serveSettings([...own, "--client-cert-auth=true", ...byRelease]);
+      const { settings, notes } = serveSettings([...own, "--client-cert-auth=true", ...byRelease], TLS);
       expect(settings).toMatchObject({ name: "a", "client-cert-auth": true, "watch-progress-notify-interval": "5s" });
       expect(notes).toHaveLength(1);
     }
@@ -188,13 +191,14 @@ socket-options:
 
   test("kubespray", () => {
     const variables = { ETCD_METRICS: "basic", ETCD_PROXY: "off", ETCD_PEER_CLIENT_CERT_AUTH: "True", ETCD_AUTO_COMPACTION_RETENTION: "8" };
-    const { settings, notes } = serveSettings([], variables);
+    const { settings, notes } = serveSettings([], { ...TLS, ...variables });
     expect(settings).toMatchObject({ "peer-client-cert-auth": true, "auto-compaction-retention": "8" });
     expect(notes).toHaveLength(2);
   });
 
   test("a template with empty values, and with settings under two names", () => {
-    const { settings } = withFile(`
+    const { settings } = withFile(
+      `
 data-dir: ""
 cipher-suites: []
 discovery-config: { token: "", client: { endpoints: [], secure: , auth: { username: "" } } }
@@ -203,7 +207,9 @@ max-concurrent-streams: 0
 max-learners: 2
 experimental-max-learners: 2
 peer-transport-security: { peer-client-cert-auth: true, allowed-cn: [] }
-`);
-    expect(settings).toEqual(readSettings({ "max-learners": 2, "peer-client-cert-auth": true }, {}));
+`,
+      TLS,
+    );
+    expect(settings).toEqual(readSettings({ "max-learners": 2, "peer-client-cert-auth": true }, TLS));
   });
 });

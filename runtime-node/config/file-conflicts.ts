@@ -6,7 +6,6 @@ import { resolve } from "node:path";
 import { parseClientUrl } from "./client-url.ts";
 import { ConfigError } from "./config-error.ts";
 import { type ResolvedSettings, type SettingInputs, resolveSettings } from "./config.ts";
-import { CERTIFICATE_RULES } from "./deployment-defaults.ts";
 import { memberDataIn } from "./member-directory.ts";
 import type { SettingName } from "./settings.ts";
 
@@ -38,6 +37,12 @@ function refuseLeavingData(expected: SettingInputs, actual: SettingInputs): void
   const source = sourceOf(actual, "data-dir");
   throw new ConfigError(`${source} is ${after}, but there is data in ${resolve(before)}: move it, or choose one with --data-dir`);
 }
+
+/** The settings that require a certificate from those who connect to each kind of address. */
+const CERTIFICATE_RULES = [
+  ["listen-client-urls", ["client-cert-auth", "trusted-ca-file"]],
+  ["listen-peer-urls", ["peer-client-cert-auth", "peer-trusted-ca-file"]],
+] as const;
 
 /** @throws ConfigError if `actual` admits callers without a certificate, although `expected` does not */
 function refuseLiftedCertificates(expected: SettingInputs, actual: SettingInputs): void {

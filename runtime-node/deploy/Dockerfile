@@ -1,6 +1,7 @@
 # The server as a container image. Build it from the root of the repository:
 #   docker build -f runtime-node/deploy/Dockerfile -t quorate .
 # It runs as an unprivileged user and stores its data in /var/lib/quorate. Every flag can be set as a QUORATE_… variable.
+# Clients outside the container are served only with ETCD_ROOT_PASSWORD, required certificates, or ALLOW_NONE_AUTHENTICATION=yes.
 FROM node:24-bookworm-slim AS package
 WORKDIR /src
 COPY . .

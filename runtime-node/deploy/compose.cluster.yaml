@@ -11,7 +11,8 @@ x-member: &member
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
 # Flags, QUORATE_… variables and a settings file all take precedence over QUORATE_DEFAULT_… variables.
-x-environment: &environment
+x-environment: &environment # There are neither users nor certificates, so the ports are only reachable from this machine.
+  ALLOW_NONE_AUTHENTICATION: "yes"
   QUORATE_DEFAULT_INITIAL_CLUSTER: a=http://a:2380,b=http://b:2380,c=http://c:2380
   QUORATE_DEFAULT_INITIAL_CLUSTER_TOKEN: quorate-cluster
   QUORATE_DEFAULT_LISTEN_PEER_URLS: http://0.0.0.0:2380

@@ -1,6 +1,7 @@
 # One member, with its data in a volume:
 #   docker compose -f runtime-node/deploy/compose.yaml up --build
-# The port is only reachable from this machine, because without --client-cert-auth or users, every client has full access.
+# Every client has full access, so the port is only reachable from this machine. Before you change that, replace
+# ALLOW_NONE_AUTHENTICATION with ETCD_ROOT_PASSWORD.
 name: quorate
 services:
   quorate:
@@ -8,6 +9,8 @@ services:
     build:
       context: ../..
       dockerfile: runtime-node/deploy/Dockerfile
+    environment:
+      ALLOW_NONE_AUTHENTICATION: "yes"
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["data:/var/lib/quorate"]
     restart: unless-stopped

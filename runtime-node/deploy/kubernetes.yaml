@@ -100,6 +100,9 @@ spec:
           env:
             - name: QUORATE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            # Every pod that reaches the ports has full access. Remove this when you have set a password and peer certificates.
+            - name: ALLOW_NONE_AUTHENTICATION
+              value: "yes"
             - name: QUORATE_DEFAULT_INITIAL_CLUSTER
               value: quorate-0=http://quorate-0.quorate-members:2380,quorate-1=http://quorate-1.quorate-members:2380,quorate-2=http://quorate-2.quorate-members:2380
             - name: QUORATE_DEFAULT_INITIAL_CLUSTER_TOKEN

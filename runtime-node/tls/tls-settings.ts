@@ -33,11 +33,6 @@ export async function clientTls(settings: Settings, host: TlsHost): Promise<List
   );
   let files = filesOf(settings, { cert: "cert-file", key: "key-file", ca: "trusted-ca-file", crl: "client-crl-file" });
   needAuthority(settings, files, ["client-cert-auth", "client-cert-allowed-hostname"], "trusted-ca-file");
-  for (const { flag, url } of listened.filter((one) => !parseClientUrl(one.url).secure)) {
-    if (files.cert !== undefined)
-      host.log("warn", `--${flag} has ${url}, which has no TLS: --cert-file and --key-file have no effect there`);
-    if (settings["client-cert-auth"]) host.log("warn", `--${flag} has ${url}, which has no TLS: --client-cert-auth has no effect there`);
-  }
   const secure = listened.find(({ url }) => parseClientUrl(url).secure);
   if (secure === undefined) return undefined;
   if (settings["auto-tls"]) files = { ...files, ...(await selfSignedFiles(settings, host, "auto-tls", files)) };

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { StoreAt } from "../helpers/namespace-lab.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -29,15 +30,7 @@ beforeAll(async () => {
   await quorate("role grant shop schedules:shop-*:manage queues:shop-*:put");
   await ask("", "POST /v3/auth/user/add", { name: "app", password: "pw" });
   await ask("", "POST /v3/auth/user/grant", { user: "app", role: "shop" });
-  for (const [path, password] of [
-    ["/ns/t1", "other"],
-    ["", "pw"],
-  ]) {
-    await ask("", `POST ${path}/v3/auth/user/add`, { name: "root", password });
-    await ask("", `POST ${path}/v3/auth/role/add`, { name: "root" });
-    await ask("", `POST ${path}/v3/auth/user/grant`, { user: "root", role: "root" });
-    expect(await ask("", `POST ${path}/v3/auth/enable`, {})).toMatchObject({ status: 200 });
-  }
+  await new StoreAt(server.url).secure("pw").then((main) => main.in("t1").secure("other"));
 });
 afterAll(() => server.stop());
 

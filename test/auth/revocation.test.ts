@@ -35,8 +35,9 @@ class Store {
     this.url = url;
   }
 
-  async secure(): Promise<this> {
-    await addUsers({ url: this.url } as ServerProcess);
+  /** @param main the default store, if this is a namespace */
+  async secure(main?: Store): Promise<this> {
+    await addUsers({ url: this.url } as ServerProcess, main && main.#root);
     this.#root = await tokenOf({ url: this.url } as ServerProcess, "root");
     return this;
   }
@@ -93,8 +94,8 @@ const stores: Record<string, Store> = {};
 beforeAll(async () => {
   const quotas = ["--quota-backend-bytes", String(QUOTA_BYTES), "--namespace-quota-bytes", String(QUOTA_BYTES)];
   node = await startQuorate({ flags: ["--namespaces", "*", "--audit-log", auditLog, ...quotas] });
-  stores["a namespace"] = await new Store(`${node.url}/ns/shop`).secure();
   stores["the default store"] = await new Store(node.url).secure();
+  stores["a namespace"] = await new Store(`${node.url}/ns/shop`).secure(stores["the default store"]);
   if (workerd === undefined) return;
   worker = await startQuorateWorker({ vars: { QUOTA_BYTES: String(QUOTA_BYTES) } });
   stores["a Worker"] = await new Store(worker.url).secure();

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type RunningServer, startServer } from "../../runtime-node/server.ts";
 import { PASSWORD, signIn } from "../helpers/deployment.ts";
+import { StoreAt } from "../helpers/namespace-lab.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
 const SECRET = "whsec_hidden";
@@ -46,7 +47,7 @@ beforeAll(async () => {
     await send({}, "/v3/auth/user/add", { name, password: PASSWORD });
     await send({}, "/v3/auth/user/grant", { user: name, role: name });
   }
-  await send({}, "/v3/auth/enable", {});
+  await (await new StoreAt(server.urls[0]!).secure("cluster")).in("shop").v3("auth/enable");
   reader = await issue(["kv:*:read", "kv:own:write"]);
   manager = await issue(["kv:*:read,write"]);
   named = await issue(["kv:*:read", `kv:${KEYS[0]}:read`]);

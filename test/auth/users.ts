@@ -22,7 +22,7 @@ export async function tokenOf({ url }: ServerProcess, name: string): Promise<str
 export const KEY = { key: "YQ==" };
 
 /** Creates the user root, and the user u with access to the key "a", and enables authentication. */
-export async function addUsers(server: ServerProcess): Promise<void> {
+export async function addUsers(server: ServerProcess, token?: string): Promise<void> {
   const steps: [string, object][] = [
     ["user/add", { name: "root", password: "pw" }],
     ["user/grant", { user: "root", role: "root" }],
@@ -32,5 +32,5 @@ export async function addUsers(server: ServerProcess): Promise<void> {
     ["user/grant", { user: "u", role: "r" }],
     ["enable", {}],
   ];
-  for (const [path, body] of steps) expect(await call(server, `auth/${path}`, body)).toBe("200 ok");
+  for (const [path, body] of steps) expect(await call(server, `auth/${path}`, body, token)).toBe("200 ok");
 }

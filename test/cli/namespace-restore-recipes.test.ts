@@ -5,21 +5,22 @@ import { StoreAt, quorate } from "../helpers/namespace-lab.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
+const ROOT = ["--user", "root:cluster"];
 let main: StoreAt;
 let server: Awaited<ReturnType<typeof startQuorate>>;
 beforeAll(async () => {
   server = await startQuorate({ flags: ["--namespaces", "*"] });
-  main = new StoreAt(server.url);
+  main = await new StoreAt(server.url).secure("cluster");
 });
 afterAll(() => server.stop());
 
 async function backup(): Promise<string> {
   const file = join(tempDir("backup"), "backup.snap");
-  expect(await quorate("snapshot", "save", file, "--endpoints", main.url)).toMatchObject({ code: 0 });
+  expect(await quorate("snapshot", "save", file, "--endpoints", main.url, ...ROOT)).toMatchObject({ code: 0 });
   return file;
 }
 
-const restore = (...args: readonly string[]) => quorate("namespace", "restore", ...args, "--endpoints", main.url);
+const restore = (...args: readonly string[]) => quorate("namespace", "restore", ...args, "--endpoints", main.url, ...ROOT);
 const admin = (method: string, name: string, limits?: object) => main.json(method, `/admin/namespaces/${name}`, limits);
 
 /** The leases under a prefix in the order of creation, after checking that no two share a revision. */
@@ -146,7 +147,7 @@ test("quorate import keeps the order of a lock, and waits for the request rate",
   const file = await backup();
   await admin("PUT", "imported", { requestsPerSecond: 15 });
   const store = main.in("imported");
-  expect(await quorate("import", file, "--from-namespace", "source", "--endpoints", store.url)).toMatchObject({ code: 0 });
+  expect(await quorate("import", file, "--from-namespace", "source", "--endpoints", store.url, ...ROOT)).toMatchObject({ code: 0 });
   await admin("PUT", "imported", { requestsPerSecond: null });
   expect(await lineAt(store, "/quorate/locks/L")).toEqual(leases);
 }, 60_000);

@@ -77,14 +77,18 @@ test("brings back a deleted namespace with its users, roles, authentication and 
     code: 1,
     stderr: expect.stringContaining("has its own users"),
   });
+
+  const open = await member();
+  expect(await restore(open, "orders", file)).toMatchObject({ code: 1, stderr: expect.stringContaining("the default store is open") });
+  expect(await open.in("orders").keys()).toEqual({});
 });
 
 test("is open to the namespace's own administrator, and keeps later revocations and passwords", async () => {
-  const main = await member();
+  const main = await (await member()).secure("cluster");
   const orders = await main.in("orders").secure("first");
   await orders.put("k", "old");
   const { token, id } = await orders.json<{ token: string; id: string }>("POST", "/v1/tokens", { allow: ["kv:*:read"], ttl: "1h" });
-  const file = await backupOf(main);
+  const file = await backupOf(main, "--user", "root:cluster");
   await orders.put("k", "new");
   await orders.json("POST", "/v1/tokens/revoke", { id });
   await orders.v3("auth/user/changepw", { name: "root", password: "second" });
@@ -97,7 +101,7 @@ test.each([
   ["namespace", "restore", "orders"],
   ["import", "--from-namespace", "orders"],
 ])("%s %s brings back removed access only with --with-users", async (...command) => {
-  const main = await member();
+  const main = await (await member()).secure("cluster");
   const open = main.in("orders");
   await open.put("k", "v");
   const perm = { permType: "READ", key: btoa("k") };
@@ -108,7 +112,7 @@ test.each([
     await open.v3("auth/user/grant", { user: name, role });
   }
   const orders = await open.secure("tenant");
-  const file = await backupOf(main);
+  const file = await backupOf(main, "--user", "root:cluster");
   await orders.v3("auth/user/delete", { name: "deleted" });
   await orders.v3("auth/user/revoke", { name: "demoted", role: "root" });
   await orders.v3("auth/role/revoke", { role: "reader", key: perm.key });

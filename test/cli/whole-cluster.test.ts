@@ -80,20 +80,21 @@ test("mirror moves a cluster one store at a time, and does not freeze namespaces
 });
 
 test("alarm lists and clears the alarms of namespaces, or none if it cannot clear all", async () => {
-  const main = await member("orders", "closed");
+  const main = await (await member("orders", "closed")).secure("cluster");
+  const alarm = (action: string) => at(main, "alarm", action, "--user", "root:cluster");
   const closed = await main.in("closed").secure("pw");
   const stores = [main, main.in("orders"), closed];
   const alarms = () => Promise.all(stores.map((store) => store.alarms()));
   for (const store of stores) await store.raise("NOSPACE");
-  const { stdout } = await at(main, "alarm", "list");
+  const { stdout } = await alarm("list");
   expect(stdout.replaceAll(/memberID:\d+ /g, "")).toBe(
     "alarm:NOSPACE \nalarm:NOSPACE namespace:closed \nalarm:NOSPACE namespace:orders \n",
   );
-  expect(await at(main, "alarm", "disarm")).toMatchObject({ code: 1, stderr: expect.stringContaining("those of the namespace closed") });
+  expect(await alarm("disarm")).toMatchObject({ code: 1, stderr: expect.stringContaining("those of the namespace closed") });
   expect(await alarms()).toEqual([["NOSPACE"], ["NOSPACE"], ["NOSPACE"]]);
   await at(closed, "alarm", "disarm", "--user", "root:pw");
   expect(await alarms()).toEqual([["NOSPACE"], ["NOSPACE"], []]);
-  expect(await at(main, "alarm", "disarm")).toMatchObject({ code: 0 });
+  expect(await alarm("disarm")).toMatchObject({ code: 0 });
   expect(await alarms()).toEqual([[], [], []]);
 });
 

@@ -7,6 +7,7 @@ import { WebSocket } from "ws";
 import { readSettings } from "../../runtime-node/config/config.ts";
 import { createLogger } from "../../runtime-node/observability/logger.ts";
 import { startServer } from "../../runtime-node/server.ts";
+import { StoreAt } from "../helpers/namespace-lab.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { serveMiniflare } from "../helpers/start-miniflare.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
@@ -37,7 +38,7 @@ async function serveNode(): Promise<Served> {
 const RUNTIMES: [string, () => Promise<Served>][] = [["Node", serveNode]];
 if (workerd !== undefined) RUNTIMES.push(["Workers", () => serveMiniflare({ ADMIN_TOKEN: "secret", AUDIT_LOG: "true" })]);
 
-describe.each(RUNTIMES)("on %s", (_, serve) => {
+describe.each(RUNTIMES)("on %s", (runtime, serve) => {
   let server: Served;
   beforeAll(async () => void (server = await serve()));
   afterAll(() => server?.stop());
@@ -167,10 +168,23 @@ describe.each(RUNTIMES)("on %s", (_, serve) => {
 
   test("clients of a deleted namespace with users neither create it again nor get into its successor", async () => {
     const v3 = (path: string, body: object) => send("POST", `/ns/safe/v3/auth/${path}`, body);
+    // On Node, a namespace can have authentication only while the default store has.
+    const guard = async (): Promise<StoreAt> => {
+      const open = new StoreAt(server.url);
+      await open.v3("auth/user/add", { name: "root", password: "cluster" }).catch(() => {}); // it exists the second time
+      await open.v3("auth/user/grant", { user: "root", role: "root" });
+      await open.v3("auth/enable");
+      return open.as("root", "cluster");
+    };
+    let main = new StoreAt(server.url);
     const secure = async (password: string) => {
-      await v3("user/add", { name: "root", password });
-      await v3("user/grant", { user: "root", role: "root" });
-      expect((await v3("enable", {})).status).toBe(200);
+      if (runtime === "Node") main = await guard();
+      await main.in("safe").secure(password);
+    };
+    const remove = async () => {
+      if (runtime !== "Node") return admin("DELETE", "/safe");
+      await main.json("DELETE", "/admin/namespaces/safe");
+      return main.v3("auth/disable");
     };
     await secure("old");
     const basic = `Basic ${btoa("root:old")}`;
@@ -179,7 +193,7 @@ describe.each(RUNTIMES)("on %s", (_, serve) => {
     const old = [basic, `Bearer ${String(login)}`, `Bearer ${String(scoped)}`];
     const statuses = () => Promise.all(old.map(async (authorization) => (await put("safe", { authorization })).status));
     expect((await statuses()).toSorted()).toEqual([200, 200, 201]);
-    await admin("DELETE", "/safe");
+    await remove();
     for (const status of await statuses()) expect([401, 404]).toContain(status);
     expect(await put("safe")).toMatchObject({ status: 404, json: { detail: expect.stringContaining("an administrator can create it") } });
     expect(await names()).not.toContain("safe");
@@ -187,6 +201,7 @@ describe.each(RUNTIMES)("on %s", (_, serve) => {
     await secure("new");
     expect(await statuses()).toEqual([401, 401, 401]);
     expect((await put("safe", { authorization: `Basic ${btoa("root:new")}` })).status).toBe(201);
+    await remove();
   });
 
   test("changes are in the audit log", async () => {

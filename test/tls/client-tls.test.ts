@@ -486,10 +486,9 @@ describe.skipIf(!hasOpenssl())("starting with", () => {
     ]);
   });
 
-  test("an expired certificate, or one that is used only for plain URLs, logs a warning and continues", async () => {
+  test("an expired certificate logs a warning and continues", async () => {
     const late = authority.issue("late", { from: "20200101000000Z", to: "20200102000000Z" });
     const { process } = await start(...withCertificate(late));
     expect(process.output()).toContain("expired on");
-    expect(process.output()).toContain("which has no TLS: --cert-file and --key-file have no effect there");
   });
 });

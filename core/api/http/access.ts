@@ -44,6 +44,11 @@ export class Access {
     this.#guard = site && new PageGuard({ ...site, ...known });
   }
 
+  /** Whether the store is known to have no authentication of its own. */
+  get isOpen(): boolean {
+    return this.#guard?.isOpen === true;
+  }
+
   /** Whether every host is allowed, so that requests need no check. */
   get anyHost(): boolean {
     return this.#hosts === null;
@@ -81,7 +86,7 @@ export class Access {
   refuseSocket(request: PageRequest): ApiReply | undefined {
     const refusal = this.refusePage(request);
     const origin = request.header("origin");
-    if (refusal !== undefined || origin === undefined || this.#guard?.isOpen === true) return refusal;
+    if (refusal !== undefined || origin === undefined || this.isOpen) return refusal;
     if (this.corsFor(origin, request.path) !== undefined) return undefined;
     if (URL.canParse(origin) && new URL(origin).host === request.header("host")) return undefined;
     return textPage(403, `pages of this origin may not open a WebSocket here: see ${this.#corsSetting}\n`);
@@ -104,7 +109,7 @@ export class Access {
 }
 
 /** The name in a `Host` header, without the port and without the brackets of IPv6. */
-function hostName(host: string): string {
+export function hostName(host: string): string {
   const bracketed = /^\[([^\]]*)\]/.exec(host);
   if (bracketed) return bracketed[1]!;
   const colon = host.indexOf(":");

@@ -33,8 +33,9 @@ export function addressOf(socket: {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
 }): string | undefined {
-  const { remoteAddress: address, remotePort: port } = socket;
-  if (address === undefined) return undefined;
+  const { remoteAddress, remotePort: port } = socket;
+  if (remoteAddress === undefined) return undefined;
+  const address = remoteAddress.replace(/^::ffff:(?=\d+\.)/, ""); // IPv4, on a socket for both families
   return `${address.includes(":") ? `[${address}]` : address}:${port}`;
 }
 

@@ -98,6 +98,6 @@ function isLoopback(name: string): boolean {
 const LOCAL_SUFFIXES = /\.(local|internal|home\.arpa|test|corp|home|lan)$/;
 
 /** Whether no outside party can control what a host name resolves to. @param name as in a URL */
-function isLocalName(name: string): boolean {
+export function isLocalName(name: string): boolean {
   return name.startsWith("[") || /^\d+\.\d+\.\d+\.\d+$/.test(name) || !name.includes(".") || LOCAL_SUFFIXES.test(name);
 }

@@ -7,7 +7,7 @@
  * 3. `reply` counts the reply and completes its headers, and the transport writes it.
  */
 import { EMPTY } from "../../bytes/bytes.ts";
-import { isQuorateError } from "../../errors.ts";
+import { type QuorateError, isQuorateError } from "../../errors.ts";
 import type { Access } from "./access.ts";
 import {
   CREATED_HEADER,
@@ -66,6 +66,8 @@ export interface PipelineOptions {
   readonly namespaces?: { readonly rules: NamespaceRules; storeOf(name: string): HttpStore | ApiReply } | undefined;
   /** The setting that turns `namespaces` on, for messages. Default: there is none. */
   readonly namespacesSetting?: string;
+  /** Checks a request to a store whose authentication is off. Default: all are served. */
+  readonly guardOpenStore?: ((exchange: Exchange) => QuorateError | undefined) | undefined;
   /** Maximum size of a request body. */
   readonly bodyBytesMax: number;
   /** Called with the error that a handler threw. The client gets status 500, or an aborted reply if that has already started. */
@@ -156,6 +158,8 @@ export class Pipeline {
     if (method === "OPTIONS") return PREFLIGHT;
     const store = this.#selectStore(exchange, fullPath);
     if ("status" in store) return store;
+    const notAdmitted = store.access.isOpen ? this.#options.guardOpenStore?.(exchange) : undefined;
+    if (notAdmitted !== undefined) return errorReply(exchange.path, notAdmitted);
     const destination = reportingCreation(store, routeWithin(store, exchange));
     const { rate, open } = store;
     if ((rate === undefined && open === undefined) || "status" in destination) return destination;

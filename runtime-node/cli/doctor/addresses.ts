@@ -4,6 +4,7 @@
  */
 import { readFileSync, readdirSync, readlinkSync } from "node:fs";
 import { createServer } from "node:net";
+import { listenHost } from "../../../adapters/node-http/listen-host.ts";
 import type { Settings } from "../../config/settings.ts";
 import { connectError } from "../connection/choose-ports.ts";
 import type { Finding } from "./finding.ts";
@@ -52,7 +53,7 @@ function listenError(host: string, port: number): Promise<string | undefined> {
   return new Promise((resolve) => {
     const server = createServer();
     server.once("error", (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-    server.listen({ host, port, exclusive: true }, () => server.close(() => resolve(undefined)));
+    server.listen({ ...listenHost(host), port, exclusive: true }, () => server.close(() => resolve(undefined)));
   });
 }
 

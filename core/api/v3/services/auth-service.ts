@@ -3,11 +3,13 @@ import { decodeBase64 } from "../../../bytes/base64.ts";
 import { errBadField, errRoleNotFound, errUserNotFound, isReason } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { AuthChange } from "../../../store/auth/auth-change.ts";
+import { ROOT } from "../../../store/auth/auth-store.ts";
 import { entryOfPermission } from "../../../tokens/role-entries.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
 import type { Authenticator } from "../../auth/authenticator.ts";
 import { checkUnscoped } from "../../auth/authorised-member.ts";
+import { isAdministrator } from "../../auth/before-proposing.ts";
 import { type Caller, nameOf } from "../../auth/caller.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { PERMISSION_TYPES, roleGetReply, roleListReply, userGetReply, userListReply } from "./auth-lists.ts";
@@ -51,8 +53,14 @@ function checkEntryIn(range: KeyRange): void {
 
 /** What the service needs from the rest of the server. */
 export interface AuthHost extends SlicingHost {
+  /** @throws QuorateError neededByApp if an app would stop with the tokens of this user */
+  readonly checkNoAppDependsOn?: (name: string) => Promise<void>;
+  /** Ends the scoped tokens that a user has made for themselves. */
+  readonly endTokensOfPassword?: (name: string) => Promise<void>;
   /** Revokes the scoped tokens of a deleted user. Returns whether the user had obtained any for others. */
   readonly revokeDeletedUser?: (name: string) => Promise<boolean>;
+  /** Called with the current state, before an administrator turns authentication on or off. @throws QuorateError to refuse that */
+  readonly checkAuthSwitch?: ((enables: boolean) => void) | undefined;
 }
 
 export class AuthService {
@@ -70,11 +78,11 @@ export class AuthService {
   }
 
   enable(): Promise<HeaderOnly> {
-    return this.#change({ op: "enable" });
+    return this.#switch("enable");
   }
 
   disable(): Promise<HeaderOnly> {
-    return this.#change({ op: "disable" });
+    return this.#switch("disable");
   }
 
   /** Open to all callers, as in etcd: clients use it to find out whether they must authenticate. */
@@ -99,7 +107,8 @@ export class AuthService {
   }
 
   /** The deletion comes first, because it also works in a full store. Repeating the request completes a revocation that has failed. */
-  async userDelete({ name }: NameMessage): Promise<HeaderOnly> {
+  async userDelete({ name }: NameMessage, { force }: { readonly force: boolean }): Promise<HeaderOnly> {
+    if (!force && (await this.#mayDelete(name))) await this.#host.checkNoAppDependsOn?.(name);
     const reply = await this.#change({ op: "userDelete", name }).catch((error: unknown) => {
       if (!isReason(error, "userNotFound")) throw error;
       return undefined;
@@ -109,9 +118,20 @@ export class AuthService {
     return reply ?? { header: headerOf(this.#member) };
   }
 
+  /** Other deletions are left to the state machine, which refuses them as etcd does, and without naming any app. */
+  async #mayDelete(name: string): Promise<boolean> {
+    await this.#member.readBarrier();
+    const { auth } = this.#member.store;
+    const isAdmin = this.#caller.scope === undefined && isAdministrator(auth, this.#caller.user ?? "");
+    return isAdmin && auth.user(name) !== undefined && !(auth.enabled && name === ROOT);
+  }
+
+  /** The password comes first, so that the old one cannot obtain further tokens. */
   async userChangePassword({ name, password }: NamePasswordMessage): Promise<HeaderOnly> {
     this.#checkAdmin();
-    return this.#change({ op: "userPassword", name, hash: await this.#authenticator.hash(password) });
+    const reply = await this.#change({ op: "userPassword", name, hash: await this.#authenticator.hash(password) });
+    await this.#host.endTokensOfPassword?.(name);
+    return reply;
   }
 
   userGrant({ user, role }: UserGrantRoleRequestMessage): Promise<HeaderOnly> {
@@ -175,6 +195,16 @@ export class AuthService {
 
   roleRevoke({ role, key, rangeEnd }: RoleRevokePermissionRequestMessage): Promise<HeaderOnly> {
     return this.#change({ op: "roleRevoke", name: role, key, end: rangeEnd });
+  }
+
+  async #switch(op: "enable" | "disable"): Promise<HeaderOnly> {
+    const { checkAuthSwitch } = this.#host;
+    if (checkAuthSwitch !== undefined) {
+      await this.#member.readBarrier();
+      // Others get the usual refusal from the proposal.
+      if (isAdministrator(this.#member.store.auth, this.#caller.user ?? "")) checkAuthSwitch(op === "enable");
+    }
+    return this.#change({ op });
   }
 
   async #change(change: AuthChange): Promise<HeaderOnly> {

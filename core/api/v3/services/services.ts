@@ -302,7 +302,8 @@ function userMethods(service: (call: Call) => AuthService): Method[] {
     unary("UserGet", ["/auth/user/get"], auth.USER_GET_REQUEST, auth.USER_GET_RESPONSE, (request, call) => service(call).userGet(request)),
     unary("UserList", ["/auth/user/list"], auth.USER_LIST_REQUEST, auth.USER_LIST_RESPONSE, (_, call) => service(call).userList()),
     unary("UserDelete", ["/auth/user/delete"], auth.USER_DELETE_REQUEST, auth.USER_DELETE_RESPONSE, (request, call) =>
-      service(call).userDelete(request),
+      // etcd's message has no field for this.
+      service(call).userDelete(request, { force: call.credentials.header("quorate-force") === "true" }),
     ),
     unary(
       "UserChangePassword",

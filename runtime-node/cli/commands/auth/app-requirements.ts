@@ -45,6 +45,11 @@ export async function checkRequirements(cluster: Cluster, name: string, given: R
   throw new CommandError([`the store ${new Intl.ListFormat("en").format(problems)}.`, ...steps].join("\n"));
 }
 
+/** Whether the default store is open, and can administer the namespaces. On Workers, which report no settings, only the owner can. */
+export async function exposesNamespaces(main: Cluster): Promise<boolean> {
+  return (await isOpenStore(main)) && (await readSettings(main)) !== undefined;
+}
+
 /** In an open store, anybody could back up, delete or prepare an app's namespace. */
 async function isOpenStore(cluster: Cluster): Promise<boolean> {
   const replies = await Promise.allSettled(cluster.settings.endpoints.map((endpoint) => cluster.getAt(endpoint, "/v1/locks?limit=1")));

@@ -35,8 +35,9 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import type { Printer } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { addressedStore, inNamespace } from "../../whole-cluster.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster, StatusReply } from "../../connection/cluster.ts";
 import { noteCreatedNamespace } from "../../connection/created-namespaces.ts";
+import { exposesNamespaces } from "../auth/app-requirements.ts";
 import { checkIsApp, secureNamespace } from "../auth/app-setup.ts";
 
 interface RestoreFlags extends SourceOptions {
@@ -73,8 +74,8 @@ export function restoreCommand(): Command {
   addSourceFlags(command);
   command.withNotes(`
 Afterwards the namespace has exactly the keys of the backup. Their leases start again with their full time to live. Access that was
-removed stays removed, but a new namespace gets the users of the backup. If the backup has authentication, it is turned on. If jobs are
-written, they are paused. The restore is not atomic: stop the namespace's clients first, and run the command again if it is interrupted.`);
+removed stays removed, but a new namespace gets the users of the backup. If the backup has authentication, it is turned on. Jobs are paused,
+unless the namespace returns to its own backup. The restore is not atomic: stop the namespace's clients first, and run the command again if it is interrupted.`);
   return onCluster<RestoreFlags>(command, async ({ cluster, print }, [name, backup], flags) => {
     checkName(name!, cluster);
     if (flags.app === true && name === DEFAULT_NAMESPACE) throw new CommandError("the default store cannot be an app", EXIT.usage);
@@ -85,7 +86,9 @@ written, they are paused. The restore is not atomic: stop the namespace's client
     const use = async (whole: SavedState): Promise<void> => {
       const saved = namespaceOf(whole, flags.from ?? name!, FROM_ADVICE) ?? whole;
       if (flags.toFile !== undefined) return saveAlone(saved, flags.toFile, print);
-      await inNamespace(cluster, name!, (target) => restore({ cluster, target, name: name!, saved, flags, print }));
+      await inNamespace(cluster, name!, (target) =>
+        restore({ cluster, target, name: name!, saved, clusterId: whole.header.clusterId, flags, print }),
+      );
     };
     await withPlainBackup(backup!, { ...flags, onNotice: printError }, (path) =>
       withSavedState(path, { hashCheck: "ifThere", scratch: tmpdir() }, use),
@@ -107,6 +110,8 @@ interface Restore {
   readonly target: Cluster;
   readonly name: string;
   readonly saved: SavedState;
+  /** Of the cluster that has made the backup. */
+  readonly clusterId: string;
   readonly flags: RestoreFlags;
   readonly print: Printer;
 }
@@ -115,6 +120,7 @@ async function restore(restoring: Restore): Promise<void> {
   const { target, name, saved, flags, print } = restoring;
   const backup = `revision ${saved.header.revision} of the backup`;
   const before = await statusOf(restoring);
+  await checkCanProtect(restoring, before);
   if (before === "absent" && flags.dryRun === true) {
     return print.write(`${name} would be created from ${backup}, with ${saved.keyCount} keys\n`);
   }
@@ -137,7 +143,7 @@ async function restore(restoring: Restore): Promise<void> {
   await checkAllowed(restoring, plan);
   const leases = await grantLeases(target, plan);
   const isCreated = before === "absent" || known?.limits.requestsPerSecond === RATE_WHILE_RESTORING;
-  const jobs = await prepareJobs(target, planJobs(restoring, plan));
+  const jobs = await prepareJobs(target, planJobs(restoring, plan, !isCreated && (await isOwnBackup(restoring))));
   const progress = new Progress(`of ${missing.length + changed.length + plan.deletions.length + plan.lastDeletions.length} keys restored`);
   try {
     await applyRestore(target, saved, plan, leases, (count) => progress.add(count)).finally(() => progress.end());
@@ -154,11 +160,25 @@ async function restore(restoring: Restore): Promise<void> {
   printJobs(name, jobs);
 }
 
-/** A namespace that has all jobs of the backup already is no copy, so they keep running. */
-function planJobs({ saved, flags }: Restore, plan: RestorePlan): RestoredJobs {
+/** The store would refuse to turn authentication on, but only after the keys have been written. @throws CommandError */
+async function checkCanProtect({ cluster, name, saved, flags }: Restore, status: NamespaceStatus | "absent" | "unknown"): Promise<void> {
+  const isUnprotected = status === "absent" || (status !== "unknown" && !status.authEnabled);
+  if (!isUnprotected || !(saved.auth.enabled || flags.app === true)) return;
+  if (await inNamespace(cluster, DEFAULT_NAMESPACE, exposesNamespaces))
+    throw new CommandError(`${name} needs authentication, but the default store is open: enable it there first. Nothing was written`);
+}
+
+async function isOwnBackup({ target, name, clusterId, flags }: Restore): Promise<boolean> {
+  const read = { key: "AA==", count_only: true };
+  const { header } = await patiently(() => target.call<StatusReply>("kv/range", read, { repeatable: true }));
+  return (flags.from ?? name) === name && header?.cluster_id === clusterId;
+}
+
+/** A namespace is no copy if it is the original, or has all jobs of the backup already. */
+function planJobs({ saved, flags }: Restore, plan: RestorePlan, isOriginal: boolean): RestoredJobs {
   const written = writtenBy(plan);
   let isCopy = flags.drill === true;
-  for (const { key, value } of saved.newest(RECIPE_KEYS.key)) isCopy ||= written.has(key) && isJob(key, value);
+  if (!isOriginal) for (const { key, value } of saved.newest(RECIPE_KEYS.key)) isCopy ||= written.has(key) && isJob(key, value);
   return planRestoredJobs(saved.newest(RECIPE_KEYS.key), { revision: saved.header.revision, isCopy });
 }
 

@@ -115,6 +115,10 @@ spec:
             - { name: QUORATE_CERT, value: /etc/quorate/client-tls/tls.crt }
             - { name: QUORATE_KEY, value: /etc/quorate/client-tls/tls.key }
             {{- end }}
+            {{- if not (and .Values.auth.enabled .Values.tls.peer.enabled) }}
+            # Both protections are on by default, so whoever has turned one off has agreed to that.
+            - { name: ALLOW_NONE_AUTHENTICATION, value: "yes" }
+            {{- end }}
             {{- include "quorate.env" . | nindent 12 }}
             {{- if .Values.auth.enabled }}
             # The member refuses all clients until it has turned authentication on.
