@@ -25,6 +25,7 @@ import { type Codec, text } from "./keys/values.ts";
 import { v1Wire } from "./wire/v1.ts";
 import type { HttpWire, Wire, ClientStore } from "./wire/wire.ts";
 import { warnOnce } from "./warnings.ts";
+import { refuseOptions, refuseUnknown } from "../core/recipes/unknown-options.ts";
 
 export interface ConnectOptions {
   /** URL of the store. For a cluster, list the URLs of its members in `endpoints` instead. */
@@ -73,11 +74,13 @@ export class Client implements RecipeContext {
   /** The keys that begin with `prefix`, with values of the codec. */
   keys<T, In>(prefix: string, codec: Codec<T, In>): Keys<T, In>;
   keys(prefix: string, codec: Codec<unknown> = text as Codec<unknown>): Keys<unknown> {
+    refuseOptions("q.keys", arguments[2]);
     return new Keys(this, prefix, codec);
   }
 
   /** Starts a transaction. */
   txn(): Txn {
+    refuseOptions("q.txn", arguments[0]);
     return new Txn(this.store, this.host);
   }
 }
@@ -86,11 +89,38 @@ export class Client implements RecipeContext {
 export function connect(options: ConnectOptions | string): Client {
   // JavaScript callers may pass an unset variable. It is rejected like an empty URL.
   const given = typeof options === "string" ? { url: options } : ((options as ConnectOptions | undefined) ?? {});
-  const { binding, namespace } = given;
-  // Silently ignoring it would mix the keys of all namespaces.
-  if (binding === undefined && namespace !== undefined) throw errBadField("namespace", "namespace must be in url: /ns/NAME");
+  checkOptions(given);
   const { store, host } = openStore(given);
   return new Client(store, host);
+}
+
+/** The names of `ConnectOptions`. */
+export const CONNECT_OPTIONS = [
+  "url",
+  "endpoints",
+  "binding",
+  "namespace",
+  "jurisdiction",
+  "locationHint",
+  "token",
+  "fetch",
+  "retry",
+  "waitUntil",
+  "wire",
+  "platform",
+] as const;
+
+/** @throws QuorateError `badField` for an option that is unknown, or would have no effect */
+function checkOptions(options: ConnectOptions): void {
+  refuseUnknown("connect", options, CONNECT_OPTIONS);
+  refuseUnknown("retry", options.retry, ["attempts", "attemptMs"]);
+  const given = (...names: (keyof ConnectOptions)[]): string[] => names.filter((name) => options[name] !== undefined);
+  const [first, second] = given("url", "endpoints", "binding");
+  if (second !== undefined) throw errBadField(second, `${first} and ${second} both name the store: remove one`);
+  if (options.binding !== undefined) return;
+  if (options.namespace !== undefined) throw errBadField("namespace", "namespace must be in url: /ns/NAME");
+  const [unused] = given("jurisdiction", "locationHint");
+  if (unused !== undefined) throw errBadField(unused, `${unused} has no effect without binding: remove it`);
 }
 
 /** Like `ConnectOptions`, but also accepts the internal v1 wire. */

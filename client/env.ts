@@ -3,8 +3,9 @@ import { type QuorateError, errBadField } from "../core/errors.ts";
 import type { ObjectBinding } from "./transport/binding.ts";
 import { isBuilding } from "./build-phase.ts";
 import { stopPrerendering } from "./prerendering.ts";
-import { Client, type ConnectOptions, connect } from "./connect.ts";
+import { CONNECT_OPTIONS, Client, type ConnectOptions, connect } from "./connect.ts";
 import { adviceForTests, testEnv } from "./test-env.ts";
+import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 
 /** The variables that are read. */
 export interface Variables {
@@ -47,10 +48,11 @@ export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
 export function clientFromEnv<C extends Client>(
   Class: new (store: Client["store"], host: Client["host"]) => C,
   env: Variables | undefined,
-  options: ConnectOptions = {},
+  given: ConnectOptions = {},
 ): C {
+  const options = optionsIn(given);
   // The method needs its context as `this`, and spreading does not copy it.
-  const waitUntil = options.waitUntil && ((work: Promise<unknown>) => options.waitUntil!(work));
+  const waitUntil = given.waitUntil && ((work: Promise<unknown>) => given.waitUntil!(work));
   let target = testEnv()?.target;
   const open = (): Client =>
     connect({ ...(target ? { retry: options.retry, ...target.connection } : connectionIn(env, options)), waitUntil });
@@ -67,6 +69,13 @@ export function clientFromEnv<C extends Client>(
     store: { get: () => current().store },
     host: { get: () => current().host },
   });
+}
+
+/** An object with `waitUntil` may be the context of an edge function, which has other members too. On Netlify, one is the request's `url`. */
+function optionsIn(given: ConnectOptions): ConnectOptions {
+  if (given.waitUntil === undefined) refuseUnknown("fromEnv", given, CONNECT_OPTIONS);
+  const names = CONNECT_OPTIONS.filter((name) => given[name] !== undefined && (name !== "url" || typeof given.url === "string"));
+  return Object.fromEntries(names.map((name) => [name, given[name]]));
 }
 
 function connectionIn(env: Variables | undefined, options: ConnectOptions): ConnectOptions {

@@ -63,8 +63,8 @@ import { type Task, taskOf } from "./queues/task.ts";
 import { Topic } from "./queues/topic.ts";
 import { type Data, dataOf } from "./keys/txn.ts";
 import { type Codec, type StandardSchema, json, text } from "./keys/values.ts";
-import { warnIgnored } from "./warnings.ts";
-import { refuseUnknown } from "../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown, withoutOptions } from "../core/recipes/unknown-options.ts";
+import { checkAcquireOptions } from "./locks/entry-options.ts";
 import { CallOrder } from "./operations/call-order.ts";
 
 /** The default of tasks and elections, whose callers decode the values themselves. */
@@ -83,7 +83,9 @@ export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "
 }
 
 /** @internal Fills in the defaults of a schedule. */
-export function scheduleOf({ every, body = "", catchUp = "one", ...rest }: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
+export function scheduleOf(spec: ScheduleSpec): Schedule & Pick<ScheduleSpec, "target"> {
+  refuseUnknown("a schedule", spec, ["cron", "tz", "every", "queue", "body", "catchUp", "overlap", "target"]);
+  const { every, body = "", catchUp = "one", ...rest } = spec;
   return { ...rest, body, catchUp, everyMs: every === undefined ? undefined : milliseconds(every, "every") };
 }
 
@@ -97,11 +99,13 @@ export class FullClient extends Client {
 
   /** Continues a session of another process, and renews it. */
   resumeSession(lease: string, signal?: AbortSignal): Promise<Session> {
+    refuseOptions("q.resumeSession", arguments[2]);
     return Session.resume(this, lease, signal);
   }
 
   /** Takes over a hold from another process and renews it. `hold` is what `toJSON()` returned there. */
   resume(hold: HoldJson, signal?: AbortSignal): Promise<Hold> {
+    refuseOptions("q.resume", arguments[2]);
     return resumeHold(this, hold, signal);
   }
 
@@ -179,16 +183,19 @@ export class FullClient extends Client {
 
   /** Releases a lock or leaves its wait queue, given only the lease. */
   releaseLock(name: string, lease: string): Promise<void> {
+    refuseOptions("q.releaseLock", arguments[2]);
     return releaseLock(this, name, lease);
   }
 
   /** Releases a lock by force, and returns its former holder. */
   breakLock(name: string) {
+    refuseOptions("q.breakLock", arguments[1]);
     return breakLock(this, name);
   }
 
   /** Returns the holder of a lock and the clients that wait for it. */
   lockState(name: string) {
+    refuseOptions("q.lockState", arguments[1]);
     return lockState(this, name);
   }
 
@@ -216,7 +223,10 @@ export class FullClient extends Client {
        */
       fetch: (name: string, options?: ServiceFetchOptions) => serviceFetch(this, name, options),
       pick: (name: string, options?: PickInstanceOptions) => pickInstance(this, name, options),
-      list: async (name: string, filter?: ServiceFilter & CallOptions) => (await listServices(this, name, filter)).instances,
+      list: withoutOptions(
+        "services.list",
+        async (name: string, filter?: ServiceFilter & CallOptions) => (await listServices(this, name, filter)).instances,
+      ),
       watch: (name: string, filter?: ServiceFilter & FollowOptions, options: AbortSignal | FollowOptions = {}) =>
         watchServices(this, name, filter, "aborted" in options ? { signal: options } : options),
     };
@@ -224,10 +234,10 @@ export class FullClient extends Client {
 
   /** A group, whose members can see which others are alive. */
   group(name: string) {
-    warnIgnored("q.group", arguments[1] as object);
+    refuseOptions("q.group", arguments[1]);
     return {
       join: (data: unknown, options?: JoinOptions) => Membership.join(this, name, data, options),
-      view: () => readGroup(this, name),
+      view: withoutOptions("group.view", () => readGroup(this, name)),
       watch: (options?: WatchGroupOptions) => watchGroup(this, name, options),
       /** Waits until the group has at least `size` members. */
       whenSize: (size: number, options?: WaitOptions) => whenSize(this, name, size, options),
@@ -269,7 +279,7 @@ export class FullClient extends Client {
 
   /** A pool of nodes for load balancing. */
   pool(name: string) {
-    warnIgnored("q.pool", arguments[1] as object);
+    refuseOptions("q.pool", arguments[1]);
     return {
       open: (options?: PickOptions & StaleOptions) => Pool.open(this, name, options),
       pick: (options?: PickNodeOptions) => pickNode(this, name, options),
@@ -284,27 +294,29 @@ export class FullClient extends Client {
 
   /** A read-write lock: many readers or one writer. */
   rwlock(name: string) {
-    warnIgnored("q.rwlock", arguments[1] as object);
+    refuseOptions("q.rwlock", arguments[1]);
     return {
       read: (options?: RwOptions) => acquireRead(this, name, options),
       write: (options?: RwOptions) => acquireWrite(this, name, options),
       resume: (lease: string, options?: WaitOptions) => resumeRw(this, name, lease, options),
-      state: () => rwState(this, name),
+      state: withoutOptions("rwlock.state", () => rwState(this, name)),
     };
   }
 
   /** A counter that any number of clients can add to. */
   counter(name: string) {
-    warnIgnored("q.counter", arguments[1] as object);
+    refuseOptions("q.counter", arguments[1]);
     const order = new CallOrder(this.host);
     return {
       add: async (n: bigint | number = 1n, options?: AddOptions) => {
         if (typeof n !== "bigint" && !Number.isSafeInteger(n)) throw errBadField("n", `n must be a whole number; it is ${n}`);
         return (await order.after(() => addToCounter(this, name, BigInt(n), options), { signal: options?.signal })).value;
       },
-      get: async () => (await readCounter(this, name)).value,
-      set: (value: bigint, ifRevision?: number) => order.run(() => setCounter(this, name, value, ifRevision)),
-      delete: () => order.run(() => deleteCounter(this, name)),
+      get: withoutOptions("counter.get", async () => (await readCounter(this, name)).value),
+      set: withoutOptions("counter.set", (value: bigint, ifRevision?: number) =>
+        order.run(() => setCounter(this, name, value, ifRevision)),
+      ),
+      delete: withoutOptions("counter.delete", () => order.run(() => deleteCounter(this, name))),
     };
   }
 
@@ -315,34 +327,38 @@ export class FullClient extends Client {
 
   /** A semaphore. The first client that specifies `limit` sets it. */
   semaphore(name: string, limit?: number) {
-    warnIgnored("q.semaphore", arguments[2] as object);
+    refuseOptions("q.semaphore", arguments[2]);
     type Options = Omit<SemaphoreOptions, "permits" | "limit">;
+    const withPermits = (call: string, permits: number, options?: Options): SemaphoreOptions => {
+      checkAcquireOptions(call, options, ["wait", "owner"]);
+      return { ...options, permits, limit };
+    };
     return {
-      acquire: (permits = 1, options?: Options) => acquirePermits(this, name, { ...options, permits, limit }),
-      tryAcquire: (permits = 1, options?: Options) => tryPermits(this, name, { ...options, permits, limit }),
+      acquire: async (permits = 1, options?: Options) => acquirePermits(this, name, withPermits("semaphore.acquire", permits, options)),
+      tryAcquire: async (permits = 1, options?: Options) => tryPermits(this, name, withPermits("semaphore.tryAcquire", permits, options)),
       resume: (lease: string, options?: WaitOptions) => resumePermits(this, name, lease, options),
-      setLimit: (permits: number) => setSemaphoreLimit(this, name, permits),
+      setLimit: withoutOptions("semaphore.setLimit", (permits: number) => setSemaphoreLimit(this, name, permits)),
       /** Returns the number of permits that a new client would get at once. */
-      available: async () => (await semaphoreState(this, name)).available,
+      available: withoutOptions("semaphore.available", async () => (await semaphoreState(this, name)).available),
       delete: (options?: DeleteSemaphoreOptions) => deleteSemaphore(this, name, options),
     };
   }
 
   /** A barrier: while it is closed, clients wait at it. */
   barrier(name: string) {
-    warnIgnored("q.barrier", arguments[1] as object);
+    refuseOptions("q.barrier", arguments[1]);
     const order = new CallOrder(this.host);
     return {
       close: (options?: CloseOptions) => order.run(() => closeBarrier(this, name, options), { signal: options?.signal }),
-      open: () => order.run(() => openBarrier(this, name)),
+      open: withoutOptions("barrier.open", () => order.run(() => openBarrier(this, name))),
       wait: (options?: BarrierWait) => waitAtBarrier(this, name, options),
-      state: () => barrierState(this, name),
+      state: withoutOptions("barrier.state", () => barrierState(this, name)),
     };
   }
 
   /** A rendezvous: clients wait until `parties` of them have entered, and then continue together. */
   rendezvous(name: string, parties: number) {
-    warnIgnored("q.rendezvous", arguments[2] as object);
+    refuseOptions("q.rendezvous", arguments[2]);
     return {
       enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options),
       /** Like `enter`, but returns a ticket on timeout, and stays in the round. */
@@ -355,6 +371,7 @@ export class FullClient extends Client {
   /** A topic whose events have the type of the codec. */
   topic<T, In>(name: string, codec: Codec<T, In>): Topic<T, In>;
   topic(name: string, codec: Codec<unknown> = text as Codec<unknown>): Topic<unknown> {
+    refuseOptions("q.topic", arguments[2]);
     return new Topic(this, name, codec);
   }
 
@@ -376,14 +393,14 @@ export class FullClient extends Client {
   /** Schedules, which add messages to queues at given times. */
   get schedules() {
     return {
-      put: (name: string, schedule: ScheduleSpec, options?: CallOptions) => putSchedule(this, name, scheduleOf(schedule), options),
-      get: (name: string) => readSchedule(this, name),
+      put: async (name: string, schedule: ScheduleSpec, options?: CallOptions) => putSchedule(this, name, scheduleOf(schedule), options),
+      get: withoutOptions("schedules.get", (name: string) => readSchedule(this, name)),
       /** Returns the recent runs with their outcomes, and any problem of the schedule or its target. */
       status: (name: string, options?: CallOptions) => scheduleStatus(this, name, options),
       pause: (name: string, options?: CallOptions) => pauseSchedule(this, name, options),
       resume: (name: string, options?: CallOptions) => resumeSchedule(this, name, options),
-      list: () => listSchedules(this),
-      delete: (name: string) => deleteSchedule(this, name),
+      list: withoutOptions("schedules.list", () => listSchedules(this)),
+      delete: withoutOptions("schedules.delete", (name: string) => deleteSchedule(this, name)),
       /** Sends the message now, in addition to its scheduled times. */
       run: (name: string, options?: RunScheduleOptions) => runSchedule(this, name, options),
     };
@@ -404,6 +421,7 @@ export class FullClient extends Client {
   /** @deprecated Pass a codec, such as `text`. Without one, the specification is read as a byte string. */
   task(name: string): Task<Bytes, Data>;
   task(name: string, codec: Codec<unknown, never> = undecoded): Task<unknown, never> {
+    refuseOptions("q.task", arguments[2]);
     return taskOf(this, name, codec);
   }
 
@@ -412,6 +430,7 @@ export class FullClient extends Client {
    * Safe to repeat.
    */
   fence(name: string, fence: bigint) {
+    refuseOptions("q.fence", arguments[2]);
     return checkFence(this, name, fence);
   }
 
@@ -420,6 +439,7 @@ export class FullClient extends Client {
   /** @deprecated Pass a codec, such as `text`. Without one, the values are read as byte strings. */
   election(name: string): Election<Bytes, Data>;
   election(name: string, codec: Codec<unknown, never> = undecoded): Election<unknown, never> {
+    refuseOptions("q.election", arguments[2]);
     return electionOf(this, name, codec);
   }
 
@@ -429,6 +449,7 @@ export class FullClient extends Client {
     work: (leadership: Leadership) => Promise<void>,
     options?: AcquireOptions & { readonly data?: Data },
   ): Promise<void> {
-    return runAsLeader(this, name, dataOf(options?.data ?? ""), work, options);
+    const { data = "", ...others } = options ?? {};
+    return runAsLeader(this, name, dataOf(data), work, others);
   }
 }

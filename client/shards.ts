@@ -13,9 +13,10 @@ import { errBadField, errConflict } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../core/recipes/requests.ts";
 import { commit, readKeys } from "../core/recipes/retry.ts";
-import { type Client, type ConnectOptions, connect } from "./connect.ts";
+import { CONNECT_OPTIONS, type Client, type ConnectOptions, connect } from "./connect.ts";
 import { unless } from "./wire/calls.ts";
 import { storeUrl } from "./transport/store-url.ts";
+import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 
 const COUNT_KEY = /* @__PURE__ */ ascii("/quorate/shards/count");
 const COUNT_MAX = 10_000;
@@ -64,6 +65,7 @@ export function connectShards(options: ShardsOptions): Shards {
 
 /** Like `connectShards`. @param open creates the client of one shard */
 export function openShards<C extends Client>(options: ShardsOptions, open: (options: ConnectOptions) => C): Shards<C> {
+  refuseUnknown<ShardsOptions & Pick<ConnectOptions, "namespace">>("connectShards", options, ["name", "count", ...CONNECT_OPTIONS]);
   const { name, count } = options;
   checkShardCount(count);
   if (typeof name !== "string" || !NAME.test(name)) {
@@ -103,7 +105,14 @@ export function openShards<C extends Client>(options: ShardsOptions, open: (opti
     });
   };
 
-  return { namespaces, for: async (key, context = {}) => checkedClient(await shardOf(key, count), context) };
+  return {
+    namespaces,
+    async for(key, options = {}) {
+      // The context of an edge function has other members too.
+      if (options.waitUntil === undefined) refuseUnknown("shards.for", options, ["signal", "waitUntil"]);
+      return checkedClient(await shardOf(key, count), options);
+    },
+  };
 }
 
 function checkShardCount(count: number): void {
@@ -119,7 +128,7 @@ function optionsFor({ name: _, count: __, token, ...options }: ShardsOptions, na
   const urls = [endpoints].flat().map(storeUrl);
   if (urls.some((one) => /\/ns\/[^/]+$/.test(new URL(one).pathname)))
     throw errBadField("url", "url must not select a namespace, because each shard has its own");
-  return { ...shared, endpoints: urls.map((one) => `${one}/ns/${namespace}`) };
+  return { ...shared, url: undefined, endpoints: urls.map((one) => `${one}/ns/${namespace}`) };
 }
 
 async function readCount(client: Client, options: CallOptions): Promise<string | undefined> {

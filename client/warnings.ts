@@ -1,5 +1,4 @@
 /** Reports likely mistakes in the log. */
-import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 import { log } from "./log.ts";
 
 /** Shared by all clients, because edge functions create one for each request. */
@@ -10,9 +9,4 @@ export function warnOnce(warning: string | undefined, field: string | undefined 
   if (!field || warnedFields.has(field)) return;
   warnedFields.add(field);
   log("warn", `${warning}`);
-}
-
-/** `refuseUnknown` for a call that takes its options apart. @param ignored what is left without the known ones */
-export function warnIgnored(call: string, ignored: object): void {
-  refuseUnknown(call, ignored, []);
 }

@@ -21,6 +21,7 @@ import { runWithRealIo } from "./real-time.ts";
 import { type Handler, TestNetwork } from "./test-network.ts";
 import { TestOutbound } from "./test-outbound.ts";
 import { VirtualTime } from "./virtual-time.ts";
+import { refuseUnknown } from "../core/recipes/unknown-options.ts";
 
 export { type Fault, TestNetwork, type TestRequest } from "./test-network.ts";
 export { VirtualTime } from "./virtual-time.ts";
@@ -127,6 +128,7 @@ export class TestStore implements AsyncDisposable {
 
   /** Starts an empty store. */
   static async start(options: TestStoreOptions = {}): Promise<TestStore> {
+    refuseUnknown("TestStore.start", options, ["fromEnv", "now", "seed", "probe"]);
     const { seed = 1, fromEnv = false, now = fromEnv ? Date.now() : STARTED_AT } = options;
     if (!Number.isSafeInteger(now)) throw new TypeError(`now must be whole milliseconds since 1970, such as Date.now(); it is ${now}`);
     const time = new VirtualTime();

@@ -38,7 +38,7 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
  * @throws QuorateError `conflict` if it has been changed
  */
 export async function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
-  refuseOptions("counter.set", ifRevision);
+  refuseOptions("counter.set", ifRevision, arguments[4]);
   return runOperation("setCounter", local.setCounter, [context, name, value, ifRevision], () =>
     setCounterBy(putOnce, context, name, value, ifRevision),
   );

@@ -89,7 +89,7 @@ export class Limiter {
    * @throws QuorateError `badField`; `conflict` if there is no rule; `invalidAuthToken`, `permissionDenied`
    */
   async take(subject: string, n = 1, signal?: AbortSignal): Promise<LimiterAnswer> {
-    refuseOptions("limiter.take", n, signal);
+    refuseOptions("limiter.take", n, signal, arguments[3]);
     const { reserve } = this.#options;
     checkCount(n, "n"); // before any are taken from a block
     if (reserve === undefined) return this.#request(subject, n, n, signal);

@@ -1,7 +1,6 @@
 /** A set of jobs behind one route. Each job is a queue with a push target, and may have a schedule or a subscription. */
 import { errBadField } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { parseDuration } from "../../core/recipes/durations.ts";
 import { BATCH_MAX } from "../../core/recipes/queues/queue.ts";
 import type { FullClient } from "../full-client.ts";
 import { type PutMessageOptions, Queue } from "../queues/queue.ts";
@@ -12,6 +11,7 @@ import { createTargetCheck } from "./missing-targets.ts";
 import { receiveJob } from "./receive.ts";
 import { type SyncOptions, type SyncResult, syncJobs } from "./sync.ts";
 import { isRequest, refuseArgument } from "./wrong-request.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of `defineJobs`. */
 export interface JobsOptions extends JobsConfig {
@@ -52,12 +52,16 @@ export type Jobs<Definitions> = JobSet & {
   readonly [Name in keyof Definitions]: Definitions[Name] extends JobDefinition<infer In> ? Job<In> : never;
 };
 
+const CONFIG_OPTIONS = ["env", "client", "secret", "onError"] as const;
+
 /** Implements `defineJobs`, which supplies `connect` so that this module need not load the entry point. */
 export function createJobSet<Definitions extends Record<string, JobDefinition>>(
   definitions: Definitions,
-  { name = "jobs", ...config }: JobsOptions,
+  given: JobsOptions,
   connect: (env: object | undefined) => FullClient,
 ): Jobs<Definitions> {
+  refuseUnknown("defineJobs", given, ["name", ...CONFIG_OPTIONS]);
+  const { name = "jobs", ...config } = given;
   const prefix = `${checkName(name)}.`;
   const connection = new JobsConnection(connect, config);
   const byQueue = new Map(Object.entries(definitions).map(([key, definition]) => [prefix + checkName(key), definition]));
@@ -67,8 +71,14 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
       connection.adoptBindings(env);
       return receiveJob(connection, { name, byQueue, sync: set.sync }, request);
     },
-    sync: (options) => syncJobs(connection, prefix, byQueue, { ...options }),
-    configure: (changes) => connection.configure(changes),
+    sync: async (options) => {
+      refuseUnknown("jobs.sync", options, ["url", "service", "binding", "path", "headers", "move", "log"]);
+      return syncJobs(connection, prefix, byQueue, { ...options });
+    },
+    configure: (options) => {
+      refuseUnknown("jobs.configure", options, CONFIG_OPTIONS);
+      connection.configure(options);
+    },
   };
   const jobs = Object.entries(definitions).map(([key, { codec }]): [string, Job<never>] => {
     if (Object.hasOwn(set, key)) throw errBadField("name", `a job cannot be called ${key}, because jobs.${key} is a function`);
@@ -81,13 +91,12 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
     };
     const job: Job<never> = {
       queue,
-      enqueue: (input, options) => withQueue((messages) => messages.put(input, checkOptions(options))),
+      enqueue: (input, options) => withQueue((messages) => messages.put(input, options)),
       enqueueAll: async (inputs, options) => {
         checkInputs(inputs);
-        return inputs.length === 0 ? [] : withQueue((messages) => messages.putAll(inputs, checkOptions(options)));
+        return inputs.length === 0 ? [] : withQueue((messages) => messages.putAll(inputs, options));
       },
-      enqueueOperation: (input, options, context) =>
-        withQueue((messages) => messages.enqueueOperation(input, checkOptions(options)), context),
+      enqueueOperation: (input, options, context) => withQueue((messages) => messages.enqueueOperation(input, options), context),
     };
     return [key, job];
   });
@@ -97,12 +106,6 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
 function checkInputs(inputs: unknown): void {
   if (!Array.isArray(inputs)) throw errBadField("inputs", "enqueueAll takes an array of inputs");
   if (inputs.length > BATCH_MAX) throw errBadField("inputs", `enqueueAll takes at most ${BATCH_MAX} inputs; it got ${inputs.length}`);
-}
-
-/** Untyped programs pass a time or a delay in place of the options. */
-function checkOptions<Options>(options: Options): Options | Pick<PutMessageOptions, "at" | "delay"> {
-  if (typeof options === "string" && parseDuration(options, "ms") !== undefined) return { delay: options };
-  return options instanceof Date || typeof options === "string" ? { at: options } : options;
 }
 
 /** Names have no dots, so that the prefix of one set never covers another set. */

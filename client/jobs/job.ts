@@ -4,13 +4,14 @@ import type * as events from "../../core/recipes/push/subscription-events.ts";
 import { checkMaxAttempts } from "../../core/recipes/push/target-settings.ts";
 import { checkTimes } from "../../core/recipes/queues/schedule-times.ts";
 import type { FullClient, ScheduleSpec } from "../full-client.ts";
-import type { Target } from "../push/target.ts";
+import { type Target, checkTarget } from "../push/target.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
 import { textEvents } from "../keys/text-events.ts";
 import type { Txn } from "../keys/txn.ts";
 import { type Codec, type StandardSchema, json, text } from "../keys/values.ts";
+import { optionalMs } from "../../core/recipes/durations.ts";
 import type { PushedMessage } from "../push/verify-delivery.ts";
-import { warnIgnored } from "../warnings.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** How a job is delivered. */
 export interface JobOptions extends Pick<Target, "concurrency" | "rate" | "backoff" | "maxAttempts"> {
@@ -144,17 +145,31 @@ export function job(
   options: JobOptions & JobSchedule & { input?: StandardSchema; on?: events.SubscriptionSource },
   handler: (context: never) => unknown,
 ): JobDefinition<unknown> {
+  refuseUnknown("a job", options, [
+    "input",
+    "on",
+    "timeout",
+    "concurrency",
+    "rate",
+    "backoff",
+    "maxAttempts",
+    "cron",
+    "every",
+    "tz",
+    "catchUp",
+    "overlap",
+  ]);
   const { input, on, timeout = "15m", concurrency, rate, backoff, maxAttempts, ...schedule } = options;
   if (typeof handler !== "function") throw errBadField("handler", "a job needs options and a handler: job({}, handler)");
-  const unknown = Object.keys(schedule).find((name) => !["cron", "every", "tz", "catchUp", "overlap"].includes(name));
-  if (unknown !== undefined) throw errBadField(unknown, `a job has no option ${JSON.stringify(unknown)}`);
   const { cron, every } = schedule;
   if ([input, on, cron, every].filter((one) => one !== undefined).length > 1)
     throw errBadField("options", "a job can have only one of input, on, cron and every");
-  for (const [name, value] of Object.entries({ timeout, every }))
-    if (Number.isFinite(Number(value))) throw errBadField(name, `${name} needs a unit, such as "${value}s"`);
+  checkTarget({ timeout, rate, backoff });
+  optionalMs(every, "every");
   const isScheduled = (cron ?? every) !== undefined;
-  if (!isScheduled) warnIgnored("a job without cron or every", schedule);
+  const [unused] = Object.entries(schedule).find(([, value]) => value !== undefined) ?? [];
+  if (!isScheduled && unused !== undefined)
+    throw errBadField(unused, `${unused} has no effect without cron or every: remove it, or add a schedule`);
   if (isScheduled) checkTimes(schedule);
   return {
     target: { timeout, concurrency, rate, backoff, maxAttempts: checkMaxAttempts(maxAttempts) },

@@ -16,8 +16,8 @@ import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, put
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../../core/store/command.ts";
 import type { TxnOptions, ClientStore } from "../wire/wire.ts";
-import { warnIgnored } from "../warnings.ts";
 import { isPromiseLike } from "../../core/recipes/callbacks.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** A value as text or bytes. Text is encoded as UTF-8. */
 export type Data = string | Uint8Array;
@@ -141,19 +141,20 @@ export class TxnBranch {
     value: NoInfer<IfGiven<Given, string, Data, In>>,
     options?: TxnPutOptions,
   ): this;
-  put(key: AnyKey, value: unknown, { lease: given, ttl, keepLease, ...ignored }: TxnPutOptions = {}): this {
-    const lease = leaseIdOf(given);
-    warnIgnored("txn.put", ignored);
+  put(key: AnyKey, value: unknown, options: TxnPutOptions = {}): this {
+    refuseUnknown("txn.put", options, ["lease", "ttl", "keepLease"]);
+    const { ttl, keepLease } = options;
+    const lease = leaseIdOf(options.lease);
     const encode = (typeof key === "object" ? key.encode : dataOf) as TypedKey<unknown>["encode"];
     if (encode === dataOf && ttl === undefined) return this.#add(putOp(keyOf(key), dataOf(value as Data), lease, keepLease));
     const seconds = ttlSecondsOf(ttl, lease);
     return this.#add(
-      placeholder(async (context, options) => {
+      placeholder(async (context, call) => {
         const put = putOp(keyOf(key), await encode(value), lease, keepLease);
         if (seconds === undefined) return put;
         if (operationStore(context)) return { ...put, ttl: utf8Encode(`${seconds}s`) };
         const id = randomLease(context);
-        await context.store.grant(id, seconds, options);
+        await context.store.grant(id, seconds, call);
         return { ...put, lease: id };
       }),
     );
@@ -161,29 +162,33 @@ export class TxnBranch {
 
   /** Writes a new key: `prefix`, and the revision in 20 digits. Such keys sort in the order of writing. */
   append(prefix: string, value: Data, options: { readonly suffix?: string; readonly lease?: TxnPutOptions["lease"] } = {}): this {
-    const { suffix, lease, ...ignored } = options;
-    warnIgnored("txn.append", ignored);
+    refuseUnknown("txn.append", options, ["suffix", "lease"]);
+    const { suffix, lease } = options;
     return this.#add(appendOp(utf8Encode(prefix), utf8Encode(suffix ?? ""), dataOf(value), leaseIdOf(lease)));
   }
 
   /** Deletes a key. */
   delete(key: AnyKey): this {
+    refuseOptions("txn.delete", arguments[1]);
     return this.#add(deleteOp(oneKey(keyOf(key))));
   }
 
   /** Deletes all keys with this prefix. */
   deleteAll(prefix: string): this {
+    refuseOptions("txn.deleteAll", arguments[1]);
     return this.#add(deleteOp(keysUnder(utf8Encode(prefix))));
   }
 
   /** Reads a key. */
   get(key: AnyKey): this {
+    refuseOptions("txn.get", arguments[1]);
     return this.#add(rangeOp(oneKey(keyOf(key))));
   }
 
   /** Reads all keys with this prefix, or the first `limit`. With `reverse`, it begins with the last key. */
-  list(prefix: string, { limit = 0, reverse, ...ignored }: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
-    warnIgnored("txn.list", ignored);
+  list(prefix: string, options: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
+    refuseUnknown("txn.list", options, ["limit", "reverse"]);
+    const { limit = 0, reverse } = options;
     return this.#add(rangeOp(keysUnder(utf8Encode(prefix)), { limit, sortOrder: reverse ? "descend" : "none" }));
   }
 
@@ -218,6 +223,7 @@ export class Txn extends TxnBranch {
    * writes nothing, if the queue has no room. Not available with etcd.
    */
   enqueue<In>(queue: TxnQueue<In>, value: NoInfer<In>, options?: TxnMessageOptions): this {
+    refuseUnknown("txn.enqueue", options, ["delay", "at", "priority", "group"]);
     this.operations.push(placeholder((context) => queue.enqueueOperation(value, options, context)));
     return this;
   }
@@ -285,6 +291,12 @@ export class Txn extends TxnBranch {
    * been applied
    */
   commit(options: TxnOptions = {}): Promise<TxnDone> {
+    refuseUnknown("txn.commit", options, ["idempotencyKey", "signal"]);
+    return this.commitWith(options);
+  }
+
+  /** @internal Like `commit`, with options that have been checked. */
+  protected commitWith(options: TxnOptions): Promise<TxnDone> {
     this.#close();
     const guards = this.#guards.map(({ guard }) => guard);
     // Not `async`, because the observer of a message must see whether the caller awaits this promise.

@@ -7,7 +7,7 @@ import { type Candidature, Leadership } from "../../core/recipes/locks/election.
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import * as local from "../operations/recipes-here.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
@@ -85,7 +85,8 @@ export async function releaseCandidature(context: RecipeContext, name: string, l
  * campaigning rejoin at its end.
  * @throws QuorateError `conflict` if `to` is not a candidate, or the wait queue has changed
  */
-export function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
+export async function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
+  refuseOptions("transferElection", arguments[3]);
   return runOperation("transferElection", local.transferElection, [context, name, to], (store) =>
     store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, alwaysRetried(context.host))),
   );

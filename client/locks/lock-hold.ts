@@ -18,7 +18,7 @@ import type { ClientStore, TxnOptions } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
 import { parseResponse, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
-import { refuseOptions } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Other clients may be waiting for the lock. */
 const QUEUEING: Queueing = { lane: "release" };
@@ -93,8 +93,13 @@ export class LockTxn extends Txn {
    * an update once across holds, write a marker key in the transaction, and check it with the lock's `read` option.
    * @throws QuorateError as `Txn.commit` does; `staleHolder` also if the lock was released
    */
-  override async commit(options: TxnOptions = {}): Promise<TxnDone> {
-    const commit = super.commit(options);
+  override commit(options?: TxnOptions): Promise<TxnDone> {
+    return super.commit(options);
+  }
+
+  /** @internal */
+  protected override async commitWith(options: TxnOptions): Promise<TxnDone> {
+    const commit = super.commitWith(options);
     this.#commits.add(commit);
     try {
       return await commit;
@@ -113,8 +118,9 @@ export class LockTxn extends Txn {
    * @throws QuorateError as `commit` does. If `isUnknown(error)` is true, either both have happened or neither has
    */
   commitAndRelease(options: TxnOptions = {}): Promise<TxnDone> {
+    refuseUnknown("txn.commitAndRelease", options, ["idempotencyKey", "signal"]);
     const releasing: CommitOptions = { ...options, releases: true };
-    return this.commit(releasing);
+    return this.commitWith(releasing);
   }
 }
 

@@ -13,7 +13,7 @@ import { callOf } from "../wire/calls.ts";
 import { takeOver } from "../session/hold.ts";
 import { type Resource, changeHold, createdIn, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { checkAcquireOptions } from "./entry-options.ts";
 
 function resourceOf(name: string, mode?: RwMode, { owner }: RwOptions = {}): Resource<ReadHold | WriteHold> {
@@ -70,6 +70,7 @@ function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQu
 
 /** Takes over a lock that another process holds for writing. @throws QuorateError `sessionLost` */
 export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<WriteHold> {
+  refuseOptions("resumeWrite", signal, arguments[3]);
   return new WriteHold(context, await takeOver(context, hold, signal), Number(hold.fence), toReader);
 }
 
@@ -142,7 +143,8 @@ export async function releaseRw(context: RecipeContext, name: string, lease: Lea
 /**
  * Turns the writer with this lease into a reader. @throws QuorateError `conflict` if it does not hold the lock for writing; `sessionLost`
  */
-export function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
+export async function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
+  refuseOptions("downgradeRw", arguments[3]);
   return runOperation("downgradeRw", local.downgradeRw, [context, name, lease], (store) =>
     changeHold(context, store, resourceOf(name), lease, "downgrade"),
   );

@@ -26,12 +26,6 @@ export function withMessageTime<O extends object>(options: O): Omit<O, keyof Tim
   };
 }
 
-/** For a call that cannot wait. @throws QuorateError `badField` if the options ask it to */
-export function refuseMessageTime(call: string, options: TimeOptions): void {
-  const field = (["delay", "at", "delayMs", "atMs"] as const).find((name) => options[name]);
-  if (field !== undefined) throw errBadField(field, `${field}: ${call} cannot be delayed; use a queue or a schedule`);
-}
-
 /** @returns milliseconds since 1970; undefined if there is no time, as in an empty form field */
 function parseTime(at: unknown): number | undefined {
   if (!at && !Number.isNaN(at)) return undefined;

@@ -9,7 +9,7 @@ import { runOperation } from "../operations/operation.ts";
 import { parseResponse, requireField, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** The fields that only some kinds of condition have. */
 const GATE_FIELDS = { manual: [], size: ["size"], has: ["item"], members: ["group", "size"] } as const;
@@ -79,6 +79,7 @@ export async function purgeDead(context: RecipeContext, name: string, options: C
  * @throws QuorateError `badField`
  */
 export async function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
+  refuseOptions("setGate", arguments[3]);
   refuseUnknown<Record<string, unknown>>(`a condition of the kind ${gate.kind}`, gate, [
     "kind",
     "mode",
@@ -106,7 +107,8 @@ export async function readGate(context: RecipeContext, name: string, options: Re
 }
 
 /** Removes the condition of a queue. */
-export function removeGate(context: RecipeContext, name: string): Promise<void> {
+export async function removeGate(context: RecipeContext, name: string): Promise<void> {
+  refuseOptions("removeGate", arguments[2]);
   return runOperation("removeGate", local.removeGate, [context, name], (store) =>
     store.call(callOf("DELETE", conditionPath(name), undefined, undefined, alwaysRetried(context.host))),
   );

@@ -19,7 +19,6 @@ import { sendAcknowledgement } from "./queue-acks.ts";
 import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
-import { warnIgnored } from "../warnings.ts";
 import { withUnit } from "../../core/recipes/durations.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
@@ -48,9 +47,9 @@ export async function enqueue(
   bodies: readonly Bytes[],
   options: EnqueueOptions = {},
 ): Promise<string[]> {
+  refuseUnknown("enqueue", options, ["delayMs", "atMs", "priority", "group", "itemName", "idempotencyKey", "signal"]);
   const timed = withMessageTime(options);
-  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal, ...ignored } = timed;
-  warnIgnored("enqueue", ignored);
+  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal } = timed;
   const encoded = bodies.map(asBytes);
   return runOperation("enqueue", local.enqueue, [context, name, encoded, timed], async (store) => {
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();

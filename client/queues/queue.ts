@@ -51,10 +51,9 @@ import { type Message, type TakeMessagesOptions, VISIBILITY_MS } from "../../cor
 import type { Operation, TxnRequest } from "../../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "../keys/txn.ts";
 import type { Codec } from "../keys/values.ts";
-import { warnIgnored } from "../warnings.ts";
 import { type BadValue, type Decoded, logBadValue, tryDecode } from "../keys/decode.ts";
 import { isUnavailable } from "../../core/recipes/retry.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown, withoutOptions } from "../../core/recipes/unknown-options.ts";
 
 /** Options of a `Queue`. */
 export interface QueueOptions {
@@ -164,10 +163,10 @@ export class QueueMessage<T> implements Guard {
    * again.
    * @throws QuorateError `receiptExpired`
    */
-  nack({ delay, dead, reason, signal, ...others }: NackOptions = {}): Promise<void> {
-    const { delayMs: givenMs, ...ignored }: RejectOptions = others;
-    warnIgnored("nack", ignored);
-    const delayMs = delay === undefined ? givenMs : milliseconds(delay, "delay");
+  async nack(options: NackOptions = {}): Promise<void> {
+    refuseUnknown("message.nack", options, ["delay", "dead", "reason", "signal"]);
+    const { delay, dead, reason, signal } = options;
+    const delayMs = optionalMs(delay, "delay");
     abandonTxns(this);
     return this.#delivery.reject({ delayMs, dead, reason, signal });
   }
@@ -198,12 +197,12 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   readonly #visibilityMs: number;
 
   /** Creates an object for a queue, without sending a request. */
-  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, { visibility, ...ignored }: QueueOptions = {}) {
-    warnIgnored("queue", ignored);
+  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, options: QueueOptions = {}) {
+    refuseUnknown("queue", options, ["visibility"]);
     this.#context = context;
     this.#name = name;
     this.#codec = codec;
-    this.#visibilityMs = visibility === undefined ? VISIBILITY_MS : milliseconds(visibility, "visibility");
+    this.#visibilityMs = optionalMs(options.visibility, "visibility") ?? VISIBILITY_MS;
   }
 
   /** Adds a message. @returns its ID @throws QuorateError `queueFull`, `badField` */
@@ -213,16 +212,15 @@ export class Queue<T, In = T> implements TxnQueue<In> {
 
   /** Adds up to 50 messages, all or none. @returns their IDs, in the order of the values @throws QuorateError `queueFull`, `badField` */
   async putAll(values: readonly In[], options: PutMessageOptions = {}): Promise<string[]> {
-    const { delayMs, atMs, priority, group, itemName, idempotencyKey, signal, ...ignored } = withMessageTime(options);
-    warnIgnored("adding a message", ignored);
+    refuseUnknown("adding a message", options, ["delay", "at", "priority", "group", "itemName", "idempotencyKey", "signal"]);
+    const { delayMs, atMs, priority, group, itemName, idempotencyKey, signal } = withMessageTime(options);
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
     return enqueue(this.#context, this.#name, bodies, { delayMs, atMs, priority, group, itemName, idempotencyKey, signal });
   }
 
   /** Returns the operation that adds a message. Call `txn.enqueue` instead. @throws QuorateError `unsupported` with etcd */
   async enqueueOperation(value: In, options: TxnMessageOptions = {}): Promise<Operation> {
-    const { delayMs = 0, atMs, priority, group, ...ignored } = withMessageTime(options);
-    warnIgnored("txn.enqueue", ignored);
+    const { delayMs = 0, atMs, priority, group } = withMessageTime(options);
     if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
     const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
     const time = atMs === undefined ? undefined : new Date(atMs).toISOString();
@@ -343,15 +341,15 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   get condition() {
     const [context, name] = [this.#context, this.#name];
     return {
-      set: (gate: Gate) => setGate(context, name, gate),
+      set: withoutOptions("condition.set", (gate: Gate) => setGate(context, name, gate)),
       get: (options?: ReadOptions) => readGate(context, name, options),
-      remove: () => removeGate(context, name),
+      remove: withoutOptions("condition.remove", () => removeGate(context, name)),
     };
   }
 
   /** Changes settings of the queue, and keeps the omitted ones. @returns all settings @throws QuorateError `badField` */
-  configure(settings: QueueChanges): Promise<QueueSettings> {
-    refuseUnknown("queue.configure", settings, ["maxLength", "maxDeliveries", "fair"]);
+  async configure(settings: QueueChanges): Promise<QueueSettings> {
+    refuseOptions("queue.configure", arguments[1]);
     return setQueue(this.#context, this.#name, settings);
   }
 
@@ -373,7 +371,7 @@ export class Queue<T, In = T> implements TxnQueue<In> {
       /** Requeues the dead letters at their original positions. @returns their number */
       redrive: (options?: CallOptions) => redriveDead(context, name, options),
       /** Deletes all the dead letters. @returns their number */
-      purge: () => purgeDead(context, name),
+      purge: withoutOptions("dead.purge", () => purgeDead(context, name)),
     };
   }
 

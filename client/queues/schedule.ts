@@ -6,8 +6,9 @@ import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
 import { callOf, requireField, unless } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
-import { type Target, pushServer, sendCommand } from "../push/target.ts";
+import { type Target, checkTarget, pushServer, sendCommand } from "../push/target.ts";
 import { withUnit } from "../../core/recipes/durations.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /**
  * Creates or replaces a schedule. The server calculates its next run, which is unchanged if `cron`, `tz` and the interval are.
@@ -17,9 +18,13 @@ import { withUnit } from "../../core/recipes/durations.ts";
 export async function putSchedule(
   context: RecipeContext,
   name: string,
-  { target, ...schedule }: Schedule & { target?: Target | undefined },
+  spec: Schedule & { target?: Target | undefined },
   options: CallOptions = {},
 ): Promise<AsOf> {
+  refuseUnknown("schedules.put", options, ["signal"]);
+  refuseUnknown("a schedule", spec, ["cron", "tz", "everyMs", "queue", "body", "catchUp", "overlap", "target"]);
+  const { target, ...schedule } = spec;
+  checkTarget(target);
   const store = target === undefined ? operationStore(context) : pushServer(context);
   if (store === undefined) return putHere(context, name, schedule, options);
   checkSchedule(schedule);
@@ -40,7 +45,8 @@ export async function putSchedule(
  * Sends a schedule's message now, in addition to its scheduled runs. Without `idempotencyKey`, the client does not retry.
  * @throws QuorateError `keyAbsent`, `queueFull`
  */
-export function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
+export async function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
+  refuseUnknown("schedules.run", options, ["idempotencyKey", "signal"]);
   return runOperation("runSchedule", local.runSchedule, [context, name, options], (store) =>
     store.call(
       callOf("POST", `${schedulePath(name)}/run`, "revision", undefined, retriedIfRecognized(context.host, options.idempotencyKey)),
@@ -86,12 +92,14 @@ const requireRuns = (status: ScheduleStatus): ScheduleStatus => requireField(sta
  * @returns null if it does not exist
  */
 export async function scheduleStatus(context: RecipeContext, name: string, options: CallOptions = {}): Promise<ScheduleStatus | null> {
+  refuseUnknown("schedules.status", options, ["signal"]);
   const call = callOf<ScheduleStatus>("GET", schedulePath(name), "catchUp");
   return unless("keyAbsent", pushServer(context).call(call, options.signal).then(requireRuns), null);
 }
 
 /** Reads the status of all schedules that the caller may read. */
 export async function listScheduleStatuses(context: RecipeContext, options: CallOptions = {}): Promise<ScheduleStatus[]> {
+  refuseUnknown("listScheduleStatuses", options, ["signal"]);
   return (await pushServer(context).call(callOf<ScheduleStatus[]>("GET", "/v1/schedules", "map"), options.signal)).map(requireRuns);
 }
 
@@ -100,6 +108,7 @@ export async function listScheduleStatuses(context: RecipeContext, options: Call
  * @throws QuorateError `keyAbsent`
  */
 export async function pauseSchedule(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("schedules.pause", options, ["signal"]);
   return sendCommand(context, "POST", `${schedulePath(name)}/pause`, options);
 }
 
@@ -108,6 +117,7 @@ export async function pauseSchedule(context: RecipeContext, name: string, option
  * @throws QuorateError `keyAbsent`
  */
 export async function resumeSchedule(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
+  refuseUnknown("schedules.resume", options, ["signal"]);
   return sendCommand(context, "POST", `${schedulePath(name)}/resume`, options);
 }
 

@@ -14,7 +14,7 @@ import { refuseOptions } from "../../core/recipes/unknown-options.ts";
  * @throws QuorateError `conflict` if it has been changed
  */
 export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
-  refuseOptions("task.direct", ifRevision);
+  refuseOptions("task.direct", ifRevision, arguments[4]);
   const bytes = asBytes(spec);
   return runOperation("directTask", local.directTask, [context, name, bytes, ifRevision], () =>
     directTaskBy(putOnce, context, name, bytes, ifRevision),

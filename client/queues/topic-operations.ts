@@ -16,17 +16,14 @@ import { runOperation, operationStore } from "../operations/operation.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { retriedIfRecognized } from "../wire/request-id.ts";
-import { refuseMessageTime } from "./message-time.ts";
-import { warnIgnored } from "../warnings.ts";
 
 /**
  * Publishes an event. Without `idempotencyKey`, the outcome can be unknown, and the client does not retry.
  * @returns its number @throws QuorateError `badField`, `badValue`, and the errors of transactions
  */
 export async function publish(context: RecipeContext, name: string, value: Bytes, options: PublishOptions = {}): Promise<number> {
-  const { idempotencyKey, signal, ...ignored } = options;
-  refuseMessageTime("an event", ignored);
-  warnIgnored("publish", ignored);
+  refuseUnknown("publish", options, ["idempotencyKey", "signal"]);
+  const { idempotencyKey, signal } = options;
   const bytes = asBytes(value);
   return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {
     const more = { ...retriedIfRecognized(context.host, idempotencyKey), body: toUint8Array(bytes) };

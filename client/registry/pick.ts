@@ -17,7 +17,7 @@ import { checkStrategy, strategyOf } from "../../core/recipes/registry/picker.ts
 export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
   refuseUnknown("pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
   const { zone, key } = options;
-  checkStrategy(context.host, options, key);
+  checkStrategy(options, key);
   const strategy = strategyOf(options, key); // a server of 0.8 would use `p2c`
   return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
     unless(

@@ -4,7 +4,7 @@ import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { checkService } from "../../core/recipes/registry/service-input.ts";
 import { type ServiceInfo, servicePrefix } from "../../core/recipes/registry/services.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { REGISTRATION_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import type { AnnouncedService } from "./announcement.ts";
 import { checkHealthCheck } from "./health-check.ts";
@@ -39,6 +39,7 @@ export class ServiceRegistration {
 
   /** Updates the instance. Omitted fields stay the same. @throws QuorateError `conflict` if another client has taken the ID */
   async update(change: Partial<ServiceInfo>): Promise<void> {
+    refuseOptions("registration.update", arguments[1]);
     checkHealthCheck(change.check);
     await this.#registration.update((value) => checkService({ ...(value as unknown as ServiceInfo), ...change }));
   }
@@ -48,6 +49,7 @@ export class ServiceRegistration {
    * ID does not make it fail, so it is safe in a signal handler.
    */
   async drain(drainFor: Duration, signal?: AbortSignal): Promise<void> {
+    refuseOptions("registration.drain", signal, arguments[2]);
     const drainMs = milliseconds(drainFor, "drainFor");
     await this.#registration.updateBeforeLeaving((value) => ({ ...value, status: "draining" }));
     await this.#context.host.sleep(drainMs, signal);
@@ -55,7 +57,8 @@ export class ServiceRegistration {
   }
 
   /** Removes the instance. */
-  leave(): Promise<void> {
+  async leave(): Promise<void> {
+    refuseOptions("registration.leave", arguments[0]);
     return this.#registration.leave();
   }
 

@@ -14,7 +14,7 @@ const NOT_A_HOLD =
 
 /** Takes over a hold from another process, and renews it. @throws QuorateError `sessionLost` */
 export async function resumeHold(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<Hold> {
-  refuseOptions("resume", signal);
+  refuseOptions("resume", signal, arguments[3]);
   return new Hold(context, await takeOver(context, hold, signal), Number(hold.fence));
 }
 

@@ -1,6 +1,5 @@
 /** Refuses options that a call does not have. A call that dropped one would run without its condition, limit or expiry. */
 import { errBadField } from "../errors.ts";
-import type { Host } from "./client-port.ts";
 
 /**
  * Call it where the user's own object arrives, before anything is sent. An option that is undefined is absent.
@@ -32,10 +31,10 @@ export function refuseOptions(call: string, ...given: unknown[]): void {
   for (const value of given) if (typeof value === "object" && value !== null) refuseUnknown(call, value, []);
 }
 
-/** Applies `refuseOptions` to the argument that follows the parameters of an arrow function, which has no `arguments`. */
+/** Applies `refuseOptions` to the arguments that follow the parameters of an arrow function, which has no `arguments`. */
 export function withoutOptions<Args extends unknown[], T>(call: string, run: (...args: Args) => Promise<T>): (...args: Args) => Promise<T> {
   return async (...args) => {
-    refuseOptions(call, args[run.length]);
+    refuseOptions(call, ...args.slice(run.length));
     return run(...args);
   };
 }
@@ -51,13 +50,4 @@ function isPlain(options: object): boolean {
 
 function listOf(known: readonly string[]): string {
   return known.length === 0 ? "no options" : `{ ${known.join(", ")} }`;
-}
-
-export function warnUnknown<Options extends object>(
-  _host: Pick<Host, "warn">,
-  call: string,
-  options: Options | undefined,
-  known: readonly NoInfer<keyof Options & string>[],
-): void {
-  refuseUnknown(call, options, known);
 }

@@ -13,6 +13,7 @@ import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadField } from "../errors.ts";
 import type { TokenKey } from "../store/auth/auth-change.ts";
 import { secretsOf } from "./restored-key.ts";
+import { refuseUnknown } from "../recipes/unknown-options.ts";
 
 /** Content of a block. Blocks can only restrict: every block must allow a request. */
 export interface Restriction {
@@ -86,6 +87,7 @@ export async function mintToken(key: TokenKey, root: Omit<Root, "kid">): Promise
 
 /** Derives a narrower token, without a request. Each call returns a different one, which can be revoked by itself. @throws QuorateError badField for an invalid token or restriction */
 export async function attenuate(token: string, restriction: Restriction): Promise<string> {
+  refuseUnknown("attenuate", restriction, ["allow", "exp", "nbf", "act"]);
   checkRestriction(restriction);
   const { blocks, signature } = split(token);
   if (blocks.length === BLOCKS_MAX) throw errBadField("token", `token: must have fewer than ${BLOCKS_MAX} blocks to be narrowed further`);

@@ -25,8 +25,7 @@ import {
   httpError,
 } from "./call-store.ts";
 import { recordResponse } from "./recorded-response.ts";
-import { warnOnce } from "../../client/warnings.ts";
-import { warnUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of the `idempotent` middleware. */
 export interface IdempotentOptions extends ReachOptions {
@@ -86,7 +85,7 @@ const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
  * @throws QuorateError `badField` without `owner`
  */
 export function idempotent(client: ClientSource, options: IdempotentOptions): MiddlewareHandler {
-  warnUnknown({ warn: warnOnce }, "idempotent", options, OPTIONS);
+  refuseUnknown("idempotent", options, OPTIONS);
   if (typeof options?.owner !== "function") throw errBadField("owner", OWNER_MISSING);
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
   const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");

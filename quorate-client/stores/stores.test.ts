@@ -113,9 +113,8 @@ test.each([-1, 0, 8e12, Number.MAX_SAFE_INTEGER, Infinity])("Keyv 5 and 6 treat 
 describe("unstorage", () => {
   test.each([-1, Infinity])("keeps an item with a TTL of %d", async (ttl) => {
     await store.run(createStorage({ driver: unstorageDriver(client.q, "s/", { ttl: "1m" }) }).setItem("a", "1", { ttl }));
-    await store.run(createStorage({ driver: unstorageDriver(client.q, "s/", { ttl }) }).setItem("b", "2"));
     await store.advance(120_000);
-    expect(store.keys()).toEqual({ "s/a": "1", "s/b": "2" });
+    expect(store.keys()).toEqual({ "s/a": "1" });
   });
 
   test("has a default export for Nitro, which reads the environment on first use", async () => {

@@ -17,7 +17,7 @@ import { type PutAt, isNotApplied, putAt } from "../put-at.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { withJson } from "../with-json.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 import { holdsNumber, lastChangeOf, notDeleted, notWrittenAfter, sumOf } from "./counter-shards.ts";
 
 const KIND = "counters";
@@ -255,6 +255,7 @@ export async function setCounterBy(
 
 /** Deletes a counter. Its value is 0 afterwards. */
 export async function deleteCounter(context: RecipeContext, name: string): Promise<void> {
+  refuseOptions("deleteCounter", arguments[2]);
   const all = [deleteOp(oneKey(keyOf(name))), deleteOp(shardKeysOf(name))];
   await commit(context, txnOf([], [...all, ...recordOps(context)]));
 }

@@ -15,7 +15,7 @@ import type { Session, SessionOptions } from "../session/session.ts";
 import { ownerValue } from "../stored.ts";
 import { type WaitOptions, putForSession, withSession } from "./acquisition.ts";
 import { untilOneGone } from "../until-event.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 import { optionalMs } from "../durations.ts";
 
 export interface CloseOptions extends SessionOptions {
@@ -108,6 +108,7 @@ export async function barrierState(context: RecipeContext, name: string, options
 
 /** Yields the state of a barrier, now and after each change. Ends without an error when the signal fires. */
 export async function* observeBarrier(context: RecipeContext, name: string, signal: AbortSignal): AsyncGenerator<BarrierState, void, void> {
+  refuseOptions("observeBarrier", signal, arguments[3]);
   let last: number | null | undefined;
   for await (const { kvs, events, revision } of follow(context, oneKey(keyOf(name)), { signal })) {
     const [kv] = kvs ?? events.flatMap((event) => (event.type === "put" ? event.kv : []));

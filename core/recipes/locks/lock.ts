@@ -66,6 +66,7 @@ export async function acquireLock(context: RecipeContext, name: string, options:
 
 /** Like `acquireLock`, under a custom prefix, as `etcdctl lock` uses. @param prefix ends with a slash @param name name for errors */
 export async function acquireLockUnder(context: RecipeContext, prefix: Bytes, options: LockOptions, name: string): Promise<Hold> {
+  refuseUnknown("acquireLockUnder", options, ["wait", "owner", "ttl", "id", "session", "signal"]);
   const entry = await acquireOrLeave(context, waitQueueUnder(context, prefix, options), options);
   if (entry === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
   return new Hold(context, entry);

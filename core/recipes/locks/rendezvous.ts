@@ -22,6 +22,7 @@ import { type AcquireOptions, type WaitOptions, abandonSession, entryGone, putFo
 import { untilEvent } from "../until-event.ts";
 import { commitAndRevoke, mayRevoke, prepareTimeoutRevocation } from "../session/revocation.ts";
 import { optionalMs } from "../durations.ts";
+import { refuseOptions } from "../unknown-options.ts";
 
 const KIND = "rendezvous";
 /** The last party compares the key of every other one. */
@@ -137,6 +138,7 @@ async function untilAllLeft(context: RecipeContext, round: Round, generation: nu
 
 /** Returns the leases of the parties in a round. */
 export async function rendezvousMembers(context: RecipeContext, name: string, generation: number): Promise<readonly LeaseId[]> {
+  refuseOptions("rendezvousMembers", arguments[3]);
   const round = { name, prefix: prefixOf(KIND, name) };
   const { kvs } = await readKeys(context, readOf(keysUnder(memberKey(round, generation, ""))));
   return kvs.map(({ lease }) => lease);

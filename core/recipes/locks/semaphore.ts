@@ -41,7 +41,7 @@ import {
 } from "./acquisition.ts";
 import { untilEvent } from "../until-event.ts";
 import { withJson } from "../with-json.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "sem";
 const LIMIT_MAX = 1_000_000;
@@ -155,6 +155,7 @@ export function releasePermits(context: RecipeContext, name: string, lease: Leas
  * @throws QuorateError `badField`; `noSpace` if the store is too full to record the holders that exceed a lower limit
  */
 export async function setSemaphoreLimit(context: RecipeContext, name: string, limit: number): Promise<void> {
+  refuseOptions("setSemaphoreLimit", arguments[3]);
   const layout = keysOf(name);
   const value = numberText(limit, "limit");
   const put = putOp(limitKey(layout), value);

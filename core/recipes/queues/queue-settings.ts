@@ -7,6 +7,7 @@ import { queueKey, settingsKey } from "./queue-keys.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
 import { objectIn } from "../stored.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 
 const DELIVERIES_MAX = 10;
 /** For how long a push target retries a message by default. */
@@ -37,6 +38,8 @@ type StoredSettings = Omit<QueueSettings, "maxDeliveries"> & { maxDeliveries: nu
 
 /** Changes settings of a queue, and keeps the omitted ones. @returns all settings @throws QuorateError `badField` */
 export async function setQueue(context: RecipeContext, name: string, changes: QueueChanges): Promise<QueueSettings> {
+  refuseUnknown("queue.configure", changes, ["maxLength", "maxDeliveries", "fair"]);
+  refuseOptions("setQueue", arguments[3]);
   const { maxLength, maxDeliveries, fair } = changes;
   for (const [field, value] of Object.entries({ maxLength, maxDeliveries })) {
     if (value !== undefined && value !== null && !(Number.isSafeInteger(value) && value >= 1))

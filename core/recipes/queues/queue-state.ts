@@ -22,6 +22,7 @@ import { segmentOf } from "../names.ts";
 import { type QueueSettings, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
 import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
+import { refuseUnknown } from "../unknown-options.ts";
 
 const REDRIVE_PAGE = 16;
 /** Delayed messages are ordered by their due time. Of those that are due, this many are searched for the oldest. */
@@ -94,12 +95,22 @@ export interface Peeked {
   error?: string | undefined;
 }
 
+/** Options of a list of messages. */
+interface PageOptions extends ReadOptions {
+  /** Maximum number of messages. Default 10. */
+  limit?: number;
+  /** @internal The store of a member ends the list early at this size. */
+  bytesMax?: number;
+}
+
 /** Reads the next messages, or the dead ones, without taking them. A list of dead ones continues `after` an ID. */
 export async function peekMessages(
   context: RecipeContext,
   name: string,
-  { dead = false, limit = 10, after, ...options }: ReadOptions & { dead?: boolean; limit?: number; after?: string | undefined } = {},
+  given: PageOptions & { dead?: boolean; after?: string | undefined } = {},
 ): Promise<Peeked[]> {
+  refuseUnknown("peekMessages", given, ["dead", "limit", "bytesMax", "after", "signal", "serializable", "minRevision"]);
+  const { dead = false, limit = 10, after, ...options } = given;
   const statePrefix = queueKey(name, dead ? STATE.dead : STATE.visible);
   // "$" sorts after the "!" or "#" that follows an ID, and before the "." in the next ID of its batch.
   const start = dead && after !== undefined ? queueKey(name, `${STATE.dead}${segmentOf(after, "after")}$`) : statePrefix;
@@ -141,11 +152,9 @@ export interface InFlightMessage extends Omit<Peeked, "reason" | "error"> {
 }
 
 /** Reads the messages in flight, earliest deadline first. */
-export async function messagesInFlight(
-  context: RecipeContext,
-  name: string,
-  { limit = 10, ...options }: ReadOptions & { limit?: number } = {},
-): Promise<InFlightMessage[]> {
+export async function messagesInFlight(context: RecipeContext, name: string, given: PageOptions = {}): Promise<InFlightMessage[]> {
+  refuseUnknown("messagesInFlight", given, ["limit", "bytesMax", "signal", "serializable", "minRevision"]);
+  const { limit = 10, ...options } = given;
   const taken = await notYetDue(context, name, STATE.inFlight, (kv) => !isBackoff(kv), { ...options, limit });
   return taken.slice(0, limit || undefined).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;

@@ -22,6 +22,7 @@ import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "schedules";
 const ROOT = "/quorate/schedules/" as Bytes;
@@ -36,12 +37,6 @@ const TOLERANCE_MS = 5_000;
 /** Page size of the scan for due schedules. */
 const PAGE = { keys: 1_000, bytes: 1024 * 1024 };
 const EVERY_MS_MIN = 1_000;
-/** Likely mistakes in JavaScript. Other unknown fields are ignored, so that a `ScheduleState` can be written back. */
-const MISNAMED = [
-  ["every", "everyMs"],
-  ["timezone", "tz"],
-  ["timeZone", "tz"],
-] as const;
 /** Permanent errors, which stop a schedule. */
 const STOPPING: ReadonlySet<string> = new Set<ErrorCode>(["permissionDenied", "unauthenticated", "invalidArgument"]);
 
@@ -192,9 +187,6 @@ function hasSameTimes(a: Schedule, b: Schedule): boolean {
 /** Validates a schedule, except for the syntax of its cron expression. @throws QuorateError `badField` */
 export function checkSchedule(schedule: Schedule): void {
   const { cron, everyMs, queue } = schedule;
-  for (const [wrong, right] of MISNAMED) {
-    if (Reflect.get(schedule, wrong) !== undefined && schedule[right] === undefined) throw errBadField(wrong, `${wrong}: use ${right}`);
-  }
   if (Number.isNaN(Number(everyMs ?? 0))) throw errBadField("everyMs", "everyMs: must be a number of milliseconds");
   if ((cron === undefined) === (everyMs === undefined)) throw errBadField("cron", "cron: set either cron or every, but not both");
   if (everyMs !== undefined && !(everyMs >= EVERY_MS_MIN)) throw errBadField("every", "every: must be at least 1s");
@@ -205,6 +197,7 @@ export function checkSchedule(schedule: Schedule): void {
 
 /** Reads a schedule. @returns undefined if it does not exist */
 export async function readSchedule(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<ScheduleState | undefined> {
+  refuseUnknown("readSchedule", options, ["signal", "serializable", "minRevision"]);
   const { kvs } = await readKeys(context, readOf(oneKey(scheduleKey(name))), options);
   return kvs[0] === undefined ? undefined : stateIn(kvs[0]);
 }
@@ -217,6 +210,7 @@ export async function listSchedules(context: RecipeContext, options: ReadOptions
 
 /** Deletes a schedule. Messages that it has already sent stay in the queue. */
 export async function deleteSchedule(context: RecipeContext, name: string): Promise<void> {
+  refuseOptions("deleteSchedule", arguments[2]);
   await commit(context, txnOf([], [deleteOp(oneKey(scheduleKey(name))), ...recordOps(context)]));
 }
 
@@ -318,6 +312,19 @@ interface FirePass extends FireOptions {
  * @returns when the next message is due; null if there is none
  */
 export async function fireSchedules(context: RecipeContext, nextTick: NextTick, options: FireOptions = {}): Promise<number | null> {
+  refuseUnknown("fireSchedules", options, [
+    "contextOf",
+    "onRefused",
+    "toleranceMs",
+    "busyMs",
+    "writtenAtMs",
+    "keys",
+    "onNext",
+    "onChecked",
+    "onFull",
+    "hasFailed",
+    "signal",
+  ]);
   const { toleranceMs = TOLERANCE_MS, busyMs = 0 } = options;
   const pass = { ...options, missedBeforeMs: context.host.clockMs() - toleranceMs - busyMs };
   let next: number | null = null;

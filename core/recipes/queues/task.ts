@@ -23,7 +23,7 @@ import { LatestWrite, type Swap } from "../latest-write.ts";
 import type { WaitOptions } from "../locks/acquisition.ts";
 import { within } from "../scope.ts";
 import { errForeignValue, objectIn } from "../stored.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 import { untilEvent } from "../until-event.ts";
 
 const KIND = "tasks";
@@ -219,11 +219,13 @@ async function hasChanged(context: RecipeContext, keys: KeyRange, after: number,
 
 /** Deletes a task and all its reports. */
 export async function deleteTask(context: RecipeContext, name: string): Promise<void> {
+  refuseOptions("deleteTask", arguments[2]);
   await commit(context, txnOf([], [deleteOp(keysUnder(prefixOf(KIND, name))), ...recordOps(context)]));
 }
 
 /** Deletes the report of a worker. */
 export async function forgetWorker(context: RecipeContext, name: string, worker: string): Promise<void> {
+  refuseOptions("forgetWorker", arguments[3]);
   const segment = segmentOf(worker, "worker");
   const all = ["p/", "w/"].map((part) => deleteOp(oneKey(keyOf(name, part + segment))));
   await commit(context, txnOf([], [...all, ...recordOps(context)]));

@@ -22,7 +22,7 @@ import { appendOp, deleteOp, foundAt, keysUnder, modifiedAt, oneKey, rangeOp, re
 import { SLOWEST, type SharedLease, withSharedLease } from "../session/shared-lease.ts";
 import { converted, inSlices } from "../../flow/steps.ts";
 import { errForeignValue, storedIn } from "../stored.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 
 const KIND = "topics";
 const MINUTE_MS = 60_000;
@@ -135,6 +135,7 @@ export async function setRetention(
   name: string,
   retention: Partial<Retention>,
 ): Promise<AsOf & { retention: Retention }> {
+  refuseOptions("setRetention", arguments[3]);
   refuseUnknown("setRetention", retention, ["maxAgeMs", "maxCount"]);
   const { maxAgeMs, maxCount } = retention;
   if (maxAgeMs !== undefined && !(maxAgeMs >= MINUTE_MS && maxAgeMs <= AGE_MS_MAX))
@@ -422,6 +423,7 @@ export async function topicProgress(context: RecipeContext, name: string, option
 
 /** Deletes a cursor; the consumer then starts from the beginning. */
 export async function deleteCursor(context: RecipeContext, name: string, consumer: string): Promise<void> {
+  refuseOptions("deleteCursor", arguments[3]);
   await commit(context, txnOf([], [deleteOp(oneKey(cursorKey(name, consumer))), ...recordOps(context)]));
 }
 

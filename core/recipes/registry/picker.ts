@@ -94,7 +94,7 @@ export class Picker {
   constructor(host: Host, options: PickOptions = {}) {
     const { strategy, zone } = options;
     refuseUnknown("Picker", options, ["strategy", "zone"]);
-    checkStrategy(host, { strategy, zone });
+    checkStrategy({ strategy, zone });
     this.#host = host;
     this.#strategy = strategyOf(options);
     this.#zone = zone;
@@ -102,7 +102,7 @@ export class Picker {
 
   /** Chooses a node. @param key for `hash`; without one, it works like `p2c` @returns undefined if there is no node to choose */
   pick<T extends Candidate>(nodes: readonly T[], key?: string): T | undefined {
-    if (key !== undefined) checkStrategy(this.#host, { strategy: this.#strategy, zone: this.#zone }, key);
+    if (key !== undefined) checkStrategy({ strategy: this.#strategy, zone: this.#zone }, key);
     const prepared = this.#prepare(nodes);
     if (this.#strategy === "hash" && key !== undefined) return highest(key, prepared.healthy, ({ weight }) => weight);
     if (this.#strategy === "weighted") return this.#weighted(prepared);
@@ -209,16 +209,17 @@ export function strategyOf({ strategy, zone }: PickOptions, key?: string): Strat
   return zone ? "zone" : "p2c";
 }
 
-/** Warns about options that have no effect with the strategy. @throws QuorateError `badField` if there is no such strategy */
-export function checkStrategy(host: Host, { strategy, zone }: PickOptions, key?: string): void {
-  if (!strategy) return;
+/** @throws QuorateError `badField` if there is no such strategy, or an option has no effect with it */
+export function checkStrategy(options: PickOptions, key?: string): void {
+  const strategy = strategyOf(options, key);
   if (!STRATEGIES.includes(strategy)) {
     throw errBadField("strategy", `strategy must be one of ${STRATEGIES.join(", ")}; it is ${JSON.stringify(strategy)}`);
   }
-  const warn = (message: string): void => host.warn?.(message, message);
-  if (zone !== undefined && strategy !== "zone") warn('a pool ignores the zone unless the strategy is "zone"');
-  if (zone === undefined && strategy === "zone") warn('the strategy "zone" needs the option "zone"');
-  if (key !== undefined && strategy !== "hash") warn('a pool ignores the key unless the strategy is "hash"');
+  const errUnused = (field: string, needed: Strategy) =>
+    errBadField(field, `${field} has no effect with the strategy "${strategy}": remove it, or use the strategy "${needed}"`);
+  if (options.zone && strategy !== "zone") throw errUnused("zone", "zone");
+  if (key && strategy !== "hash") throw errUnused("key", "hash");
+  if (!options.zone && strategy === "zone") throw errBadField("zone", 'the strategy "zone" needs the option zone');
 }
 
 /** At least 0 and less than 1. */

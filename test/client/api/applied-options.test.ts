@@ -1,4 +1,4 @@
-/** A value whose meaning is clear is applied, and any other is refused. ignored-options.test.ts has the names that a call does not know. */
+/** A value whose meaning is clear is applied, and any other is refused. unknown-options.test.ts has the names that a call does not know. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type FullClient, enqueue, setLogger } from "../../../client/all.ts";
 import { callOf } from "../../../client/wire/calls.ts";
