@@ -19,7 +19,7 @@ afterAll(() => server.close());
 
 test("all APIs of a member can be mounted in a Hono app", async () => {
   expect(await (await app.request("/")).text()).toBe("my own page");
-  expect((await app.request("/store/v1/kv/a%2Fb%20c?ttl=60", { method: "PUT", body: "1" })).status).toBe(201);
+  expect((await app.request("/store/v1/kv/a%2Fb%20c?ttl=60s", { method: "PUT", body: "1" })).status).toBe(201);
   expect(await (await app.request("/store/v1/kv/a%2Fb%20c")).text()).toBe("1");
   expect(await (await app.request("/of/ann/v2/keys/x", { method: "PUT", body: new URLSearchParams({ value: "2" }) })).json()).toMatchObject(
     {

@@ -50,7 +50,7 @@ function index({ items, placed }: Layout): string {
       "- `q` is the client that `fromEnv()` or `connect()` of `quorate-client/all` returns.",
       "- An operation is described under its method, such as `q.lock`. The line that begins with “Function” gives the equivalent for smaller bundles, such as `acquireLock(q, name)`, and shows types only where they differ.",
       "- The names after **Throws** are values of `reason` in a [QuorateError](sdk-client.md#quorateerror). Any call can also throw `badField` if an argument or option is invalid. `badValue` means that a value does not match its codec.",
-      '- A `Duration` is a number of milliseconds or a string such as `"30s"`.',
+      '- A `Duration` is a string with a unit, such as `"30s"`. Only `0` needs none.',
     ].join("\n"),
     "## Contents",
     ...CONTENTS.flatMap((page) => [`### ${page.title}`, page.sections.map(line).join("\n")]),

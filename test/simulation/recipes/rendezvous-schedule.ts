@@ -28,7 +28,7 @@ export async function runRendezvous(seed: number): Promise<{ readonly faults: re
       try {
         const met = await enterRendezvous(context, "x", PARTIES, {
           ttl: `${TTL_MS}ms`,
-          ...(rng.hit(0.5) ? { wait: rng.int(0, 20_000) } : {}),
+          ...(rng.hit(0.5) ? { wait: `${rng.int(0, 20_000)}ms` } : {}),
         });
         const { generation } = met;
         entered.push({ round: generation, revision: lab.revision });
