@@ -164,7 +164,10 @@ export class TestStore implements AsyncDisposable {
     const { handler: _, ...credentials } = this.#endpoint;
     const network = this.#newNetwork();
     const platform = this.#newPlatform(`client ${this.#clients++}`, clockOffMs);
-    return { q: connectAll({ url: URL_OF_TESTS, ...credentials, ...options, fetch: network.fetch, platform }), network };
+    return {
+      q: connectAll({ url: options.endpoints ? undefined : URL_OF_TESTS, ...credentials, ...options, fetch: network.fetch, platform }),
+      network,
+    };
   }
 
   #newNetwork(): TestNetwork {

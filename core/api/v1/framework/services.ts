@@ -48,7 +48,7 @@ export interface V1Deps extends MemberStoreOptions {
   readonly randomBytes: (count: number) => Uint8Array;
   /** Called if a handler throws an unexpected error. */
   readonly onInternalError: OnInternalError;
-  /** Logs a likely mistake, or a problem that needs the operator's attention. */
+  /** Logs a problem that needs the operator's attention. */
   readonly onWarning?: ((message: string, details: Record<string, unknown>) => void) | undefined;
   /** Called if a background job is denied permission. */
   readonly onJobRefused?: ((refusal: JobRefusal) => void) | undefined;
