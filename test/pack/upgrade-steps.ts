@@ -10,6 +10,12 @@ export interface UpgradeStep {
 
 export const UPGRADE_STEPS: readonly UpgradeStep[] = [
   {
+    changelog: "--show-values",
+    edits: [
+      ["docs/getting-started/gateway.md", "config publish gateway settings.yaml", "config publish gateway settings.yaml --show-values"],
+    ],
+  },
+  {
     changelog: 'owner: () => "everyone"',
     edits: [["docs/guides/hono-middleware.md", "idempotent(fromContext)", 'idempotent(fromContext, { owner: () => "everyone" })']],
   },

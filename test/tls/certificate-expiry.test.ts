@@ -19,7 +19,7 @@ test.skipIf(!hasOpenssl())("every certificate has a metric, doctor warns of the 
   const trusted = authority.issue("trusted", { to: inDays(60.5) }).cert;
   const [server, peer, renewed] = [40.5, 3.5, 90.5].map((days) => authority.issue(`for-${days}`, { to: inDays(days) }));
   const flags = [
-    ...["--listen-metrics-urls", `https://127.0.0.1:${await freePort()}`, "--cert-file", server!.cert, "--key-file", server!.key],
+    ...["--listen-client-http-urls", `https://127.0.0.1:${await freePort()}`, "--cert-file", server!.cert, "--key-file", server!.key],
     ...["--trusted-ca-file", trusted, "--peer-trusted-ca-file", trusted, "--peer-cert-allowed-cn", "for-3.5,for-90.5"],
     ...["--peer-cert-file", peer!.cert, "--peer-key-file", peer!.key],
   ];
