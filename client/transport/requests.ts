@@ -107,7 +107,6 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
     } catch (error) {
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : withSubrequestLimit(error);
     }
-    host.warn?.(response.headers.get("quorate-warning") ?? undefined);
     clock.learn(response.headers, sentMs, endpoint.url);
     learn(known, response.headers);
     if (response.ok || (response.status === 304 && headers?.["if-none-match"])) return response;
