@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type ClientRequest, type IncomingMessage, type Server, type ServerResponse, createServer, request } from "node:http";
+import type { AddressInfo } from "node:net";
 import { buffer, text } from "node:stream/consumers";
 import { brotliCompressSync, brotliDecompressSync, gunzipSync, gzipSync } from "node:zlib";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -90,6 +91,25 @@ export function testForwarding(name: RuntimeName | "workerd", urls: () => Readon
       await expect(download()).rejects.toThrow(/no download|aborted|socket hang up|ECONNRESET|unexpected end/);
     });
   });
+
+  if (name === "workerd")
+    // Once this fails, `neverSent` can recognize a refusal, and a read need not end at two dead instances.
+    test("fetch fails in the same way for a refused connection as for a broken one", async () => {
+      const server = await addInstance(crypto.randomUUID());
+      server.on("request", ({ socket }) => socket.destroy());
+      const errorAt = async (port: number): Promise<unknown> => (await fetch(`${urls().gateway}/error?port=${port}`)).json();
+      const broken = await errorAt((server.address() as AddressInfo).port);
+      expect(broken).toMatchObject({ message: "Network connection lost." });
+      expect(await errorAt(await freePort())).toEqual(broken);
+    });
+  else
+    test("a read gets past two dead instances", async () => {
+      const service = crypto.randomUUID();
+      (await addInstance(service, "far")).on("request", (_, response) => response.end());
+      for (const id of ["a", "b"])
+        await connect(urls().store).services.announce(service, id, { address: "127.0.0.1", port: await freePort(), zone: "near" });
+      expect((await responseTo(call(service, "GET").end())).statusCode).toBe(200);
+    });
 
   test("a service without an instance gets 503", async () => {
     expect((await responseTo(call("none", "GET").end())).statusCode).toBe(503);
