@@ -16,7 +16,6 @@ import { LISTENER_TIMES } from "../adapters/node-http/limits.ts";
 import { throttleLog, throttleRefusals } from "./observability/log-throttle.ts";
 import type { MemberApp } from "./member-app.ts";
 import type { LocalMember } from "./open-member.ts";
-import type { ProtectedMode } from "./protected-mode.ts";
 import { clock, every } from "./timing.ts";
 import { refuseNamespaceCall } from "./namespaces.ts";
 
@@ -27,23 +26,15 @@ export interface Listeners {
   readonly grpc: GrpcServer;
   /** `--listen-client-urls`, or else `--listen-client-http-urls`, with the ports that the system chose. */
   readonly clientUrls: readonly ClientUrl[];
-  /** The addresses of both settings. */
-  readonly allUrls: readonly ClientUrl[];
 }
 
 /** Starts to accept connections, and advertises the client URLs to the cluster. */
-export async function openListeners(
-  local: LocalMember,
-  apis: Apis,
-  app: MemberApp,
-  guard: ProtectedMode,
-  cleanup: CleanupStack,
-): Promise<Listeners> {
+export async function openListeners(local: LocalMember, apis: Apis, app: MemberApp, cleanup: CleanupStack): Promise<Listeners> {
   const { settings, limits, onNotice, requestBudget, buffers, tls, scheduler } = local;
   const { pipeline } = app;
   const host = hostOf(process.versions);
   const listeners: HttpListener[] = [];
-  const grpc = grpcServer(local, apis, app, guard);
+  const grpc = grpcServer(local, apis, app);
   local.shedders.push(grpc, { shed: () => listeners.reduce((ended, listener) => ended + listener.tracker.shed(), 0) });
   cleanup.defer(() => untilPeersAreAnswered(local));
   cleanup.defer(() => Promise.all([grpc.close(() => untilWritesEnd(local)), ...listeners.map((listener) => listener.close())]));
@@ -81,7 +72,7 @@ export async function openListeners(
     const metrics = app.createPipeline({ ...apis.http, store: createMetricsApp(apis.http) });
     await listenOn(settings["listen-metrics-urls"], { ...common, pipeline: metrics }, listeners);
   }
-  return { http: listeners, grpc, clientUrls, allUrls: [...grpcUrls, ...httpUrls] };
+  return { http: listeners, grpc, clientUrls };
 }
 
 /** Opens addresses and adds their listeners to `listeners`. @returns the addresses with the ports that the system chose */
@@ -103,10 +94,9 @@ async function listenOn(urls: readonly string[], options: HttpListenerOptions, l
 }
 
 function grpcServer(
-  { settings, limits, logger, tls, buffers, scheduler }: LocalMember,
+  { settings, limits, logger, tls, buffers, scheduler, guard }: LocalMember,
   { member, main, namespaces }: Apis,
   { pipeline, hono }: MemberApp,
-  guard: ProtectedMode,
 ): GrpcServer {
   const { served } = main;
   return new GrpcServer({

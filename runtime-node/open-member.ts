@@ -38,6 +38,7 @@ import { allStores } from "./process/all-stores.ts";
 import { MemoryGuard } from "./process/memory-guard.ts";
 import { pressureOn } from "./process/memory.ts";
 import { TICKER_MS, onTick } from "./process/ticker.ts";
+import { type ProtectedMode, protectedModeOf } from "./protected-mode.ts";
 import { refuseInterrupted, removeRestoreFolder } from "./snapshot/directory-swap.ts";
 import { finishNewCluster, forceNewCluster } from "./snapshot/force-new-cluster.ts";
 import { clock, every, randomBytes, nodeScheduler } from "./timing.ts";
@@ -89,7 +90,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     });
     const record = backupRecord();
     const backups = record && { backups: { succeededMs: record.succeededMs, attempts: record.attempts, everyMs } };
-    return { ...own, commit, settings: shared, leases: leaseFacts(replica, limits.max.leases), ...backups };
+    return { ...own, commit, settings: shared, exposure: guard.exposure, leases: leaseFacts(replica, limits.max.leases), ...backups };
   };
   /** Set if backups are scheduled. */
   let backupRecord: () => BackupRecord | undefined = () => undefined;
@@ -115,6 +116,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     facts: async () => withRecord({ ...(await facts()), jobProblems: jobProblems(), ...usage() }, backupRecord()),
     logReserve: () => storage.reserve(),
   });
+  const guard: ProtectedMode = protectedModeOf(settings, replica, security.tls, process.env);
   const address: LearnerAddress = new LearnerAddress({ settings, consensus, transport, replica, logger });
   try {
     await replica.start();
@@ -157,6 +159,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     consensus,
     transport,
     replica,
+    guard,
     facts,
     failed,
     removed,

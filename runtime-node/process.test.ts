@@ -135,7 +135,10 @@ describe("the command line", () => {
     [["serve", "--snapshot-count"], "argument missing"],
     [["serve", "--snapshot-count=none"], '--snapshot-count is "none"; expected a whole number'],
     [["serve", "--enable-v2=perhaps"], '--enable-v2 is "perhaps"; expected true or false'],
-    [["serve", "--peer-client-cert-file", "x"], "--peer-client-cert-file and --peer-client-key-file must be used together"],
+    [
+      ["serve", "--listen-peer-urls", "https://127.0.0.1:1", "--peer-client-cert-file", "x"],
+      "--peer-client-cert-file and --peer-client-key-file must be used together",
+    ],
     [["serve", "--logger", "zap", "-proxy=on"], "--proxy is not supported: members that only forward requests are not available yet"],
     [["serve", "--initial-cluster", "a=http://a:1,b=http://b:1"], "default=http://localhost:2380"],
     [["serve", "extra"], "too many arguments"],

@@ -7,12 +7,14 @@
 import { hostName } from "../core/api/http/access.ts";
 import { isLocalName } from "../core/api/http/page-guard.ts";
 import { QuorateError, errNoLeader } from "../core/errors.ts";
+import type { Exposure } from "../core/replica/member-facts.ts";
+import type { Replica } from "../core/replica/replica.ts";
 import { parseClientUrl } from "./config/client-url.ts";
 import { ConfigError } from "./config/config-error.ts";
 import type { Settings } from "./config/settings.ts";
 import { hasProtectedNamespace } from "./namespace-protection.ts";
-import type { LocalMember } from "./open-member.ts";
 import { clock } from "./timing.ts";
+import type { ListenerTls } from "./tls/listener-tls.ts";
 
 export const CONSENT = "ALLOW_NONE_AUTHENTICATION";
 
@@ -39,11 +41,10 @@ const PROBE = /^\/(?:health|version|(?:livez|readyz)(?:\/\w+)?)$/;
 export const hasConsent = (environment: Environment): boolean => /^(?:yes|true|1)$/i.test(environment[CONSENT]?.trim() ?? "");
 
 /** @param address a host name, or an IP address with or without a port */
-export const isLoopback = (address: string): boolean =>
-  /^(?:localhost|::1|(?:(?:::ffff:)?127(?:\.\d+){3}|\[::1\])(?::\d+)?)$/.test(address);
+const isLoopback = (address: string): boolean => /^(?:localhost|::1|(?:(?:::ffff:)?127(?:\.\d+){3}|\[::1\])(?::\d+)?)$/.test(address);
 
 /** Whether other machines can connect to a listen URL. The file of a Unix socket has permissions of its own. */
-export function isExposed(url: string): boolean {
+function isExposed(url: string): boolean {
   const { host, socket } = parseClientUrl(url);
   return socket === undefined && !isLoopback(host);
 }
@@ -56,7 +57,7 @@ export interface Client {
 }
 
 export interface ProtectedModeOptions {
-  readonly settings: Pick<Settings, "host-whitelist" | "namespace-host-suffix">;
+  readonly settings: Settings;
   readonly hasConsent: boolean;
   /** Whether TLS connections need a client certificate. */
   readonly requiresCertificate: boolean;
@@ -68,7 +69,12 @@ export interface ProtectedModeOptions {
 }
 
 /** Creates the rules for a running member. */
-export function protectedModeOf({ settings, replica, tls }: LocalMember, environment: Environment): ProtectedMode {
+export function protectedModeOf(
+  settings: Settings,
+  replica: Replica,
+  tls: ListenerTls | undefined,
+  environment: Environment,
+): ProtectedMode {
   let cached = { atMs: -Infinity, value: false };
   return new ProtectedMode({
     settings,
@@ -108,14 +114,31 @@ export class ProtectedMode {
     return reason === undefined || PROBE.test(request.path) ? undefined : this.#errorOf(reason);
   }
 
-  /** Why other machines are refused at a listen URL, for the log. @returns undefined if they are served, or cannot connect */
-  reasonAt(url: string): string | undefined {
-    return isExposed(url) ? this.#reasonAgainst({ from: "another machine", isSecure: parseClientUrl(url).secure }) : undefined;
+  /** Why other machines are refused at one of the listen URLs. @returns undefined if they are served, or cannot connect */
+  get refusal(): string | undefined {
+    return this.#remoteClients.map((client) => this.#reasonAgainst(client)).find((reason) => reason !== undefined);
   }
 
-  #reasonAgainst({ from, isSecure }: Client): string | undefined {
-    const { hasUsers, requiresCertificate, hasProtectedNamespace, hasConsent } = this.#options;
-    if (hasUsers() || from === undefined || isLoopback(from) || (isSecure && requiresCertificate)) return undefined;
+  /** See `MemberFacts.exposure`. */
+  get exposure(): Exposure | undefined {
+    if (this.#remoteClients.length === 0) return undefined;
+    if (this.#remoteClients.every((client) => this.#isAuthenticated(client))) return "authenticated";
+    return this.refusal === undefined ? "open" : "refused";
+  }
+
+  /** A client on another machine for each listen URL that it can reach. */
+  get #remoteClients(): Client[] {
+    const { "listen-client-urls": urls, "listen-client-http-urls": httpUrls = [] } = this.#options.settings;
+    return [...urls, ...httpUrls].filter(isExposed).map((url) => ({ from: "another machine", isSecure: parseClientUrl(url).secure }));
+  }
+
+  #isAuthenticated({ isSecure }: Client): boolean {
+    return this.#options.hasUsers() || (isSecure && this.#options.requiresCertificate);
+  }
+
+  #reasonAgainst(client: Client): string | undefined {
+    const { hasProtectedNamespace, hasConsent } = this.#options;
+    if (client.from === undefined || isLoopback(client.from) || this.#isAuthenticated(client)) return undefined;
     // Whoever reaches an open default store can make themselves the administrator of all namespaces.
     if (hasProtectedNamespace()) return HAS_PROTECTED_NAMESPACE;
     return hasConsent ? undefined : ONLY_OWN_MACHINE;

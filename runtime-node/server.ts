@@ -23,7 +23,7 @@ import { lazyMetrics, metricsSources } from "./observability/member-metrics.ts";
 import { openMember } from "./open-member.ts";
 import { useFastBytes } from "./process/buffer-copier.ts";
 import { onTick } from "./process/ticker.ts";
-import { checkPeerAccess, protectedModeOf } from "./protected-mode.ts";
+import { checkPeerAccess } from "./protected-mode.ts";
 import { enableAuthentication } from "./root-password.ts";
 import { sleepMs } from "./timing.ts";
 
@@ -101,11 +101,11 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     const metrics = lazyMetrics(local.scheduler, cleanup, async () => ({ ...metricsSources(local, apis, await listening), backups }));
     const securing = rootPassword === undefined ? undefined : enableAuthentication(local.replica, rootPassword, logger);
     const apis: Apis = buildApis(local, metrics, cleanup, securing?.isLocked);
-    const guard = protectedModeOf(local, process.env);
+    const { guard } = local;
     const stores = { store: apis.main.served, namespaces: apis.namespaces };
     const app = new MemberApp({ ...apis.http, ...stores, guardOpenStore: (request) => guard.refuseHttp(request) }, appOptions);
-    const listening: Promise<Listeners> = openListeners(local, apis, app, guard, cleanup);
-    const { clientUrls, allUrls } = await listening;
+    const listening: Promise<Listeners> = openListeners(local, apis, app, cleanup);
+    const { clientUrls } = await listening;
     let runsJobs = jobsAfter === undefined;
     void jobsAfter?.then(() => (runsJobs = true));
     cleanup.defer(onTick(JOB_TICK_MS, () => (runsJobs ? apis.runJobs() : undefined)));
@@ -124,8 +124,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
       serving: Promise.all([securing?.done, untilServing(replica)]).then(() => {
         // Only now is it certain that all changes to users have been applied.
         guard.hasCaughtUp = true;
-        const reason = allUrls.map((url) => guard.reasonAt(formatUrl(url))).find((one) => one !== undefined);
-        if (reason !== undefined) logger.warn(reason);
+        if (guard.refusal !== undefined) logger.warn(guard.refusal);
       }),
       failed: local.failed,
       removed: local.removed,

@@ -33,11 +33,8 @@ export async function askForWakeUp(
   if (reply.status !== 204) throw new Error(`the directory answered with status ${reply.status}`);
 }
 
-/** What a new namespace has to know about the deployment, and about an earlier namespace of its name. */
-export interface NameHistory extends Partial<Pick<NamespaceRecord, "nextRevision" | "hadAuth">> {
-  /** Whether it allows anonymous access while it has no users. */
-  readonly wasOpen: boolean;
-}
+/** What a new namespace has to know about an earlier namespace of its name. */
+export type NameHistory = Partial<Pick<NamespaceRecord, "nextRevision" | "hadAuth">>;
 
 /** Maximum number of names in a response. */
 const PAGE_MAX = 1_000;
@@ -61,8 +58,8 @@ export class QuorateDirectory {
     // A snapshot contains the cluster ID of its namespace, but not the name. Rows outlast the namespace, as its snapshots do.
     this.#sql.exec("CREATE TABLE IF NOT EXISTS cluster_ids (id TEXT NOT NULL PRIMARY KEY, name TEXT NOT NULL) WITHOUT ROWID");
     this.#sql.exec("CREATE TABLE IF NOT EXISTS beginning (was_open INTEGER NOT NULL)");
-    // Releases before 0.2 allowed anonymous access. Existing deployments keep it, also for new namespaces.
-    this.#sql.exec("INSERT INTO beginning (was_open) SELECT EXISTS (SELECT 1 FROM namespaces) WHERE NOT EXISTS (SELECT 1 FROM beginning)");
+    // Without this row, a rollback to 0.10 or earlier would allow anonymous access.
+    this.#sql.exec("INSERT INTO beginning (was_open) SELECT 0 WHERE NOT EXISTS (SELECT 1 FROM beginning)");
   }
 
   /**
@@ -111,11 +108,8 @@ export class QuorateDirectory {
   }
 
   #historyOf(name: string): NameHistory {
-    const wasOpen = this.#sql.exec("SELECT was_open FROM beginning").toArray()[0]?.["was_open"] === 1;
     const [deleted] = this.#sql.exec("SELECT next_revision, had_auth FROM deleted WHERE name = ?", name).toArray();
-    if (deleted === undefined) return { wasOpen };
-    const hadAuth = deleted["had_auth"] === 1;
-    return { wasOpen: wasOpen && !hadAuth, nextRevision: Number(deleted["next_revision"]), hadAuth };
+    return deleted === undefined ? {} : { nextRevision: Number(deleted["next_revision"]), hadAuth: deleted["had_auth"] === 1 };
   }
 }
 

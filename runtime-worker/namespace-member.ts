@@ -77,7 +77,7 @@ export interface MemberOptions {
   readonly storage: DurableObjectStorage;
   readonly settings: Settings;
   readonly version: string;
-  /** Used if the storage is empty. Default: the name is new, and only the owner has access. */
+  /** Used if the storage is empty. Default: the name is new. */
   readonly history?: NameHistory | undefined;
   /** Default: there are no backups. */
   readonly backupPlace?: BackupPlace | undefined;
@@ -120,7 +120,6 @@ export class NamespaceMember {
   #isCreated: boolean;
   /** Revision of the users and roles that the jobs know of; undefined until the member has started. */
   #authRevision: number | undefined;
-  #isClosed: boolean;
   #isHalted = false;
   #maintainedAtMs = -Infinity;
   #limitLoggedAtMs = -Infinity;
@@ -160,8 +159,7 @@ export class NamespaceMember {
     const known = readMetadata(storage.sql, "birth");
     this.#isListed = readMetadata(storage.sql, "listed") !== undefined;
     this.#isCreated = !this.#isListed && readMetadata(storage.sql, "created") !== undefined;
-    this.#isClosed = readMetadata(storage.sql, "closed") !== undefined;
-    const initial = known === undefined ? this.#create(options.history?.wasOpen === true) : (JSON.parse(known) as InitialData);
+    const initial = known === undefined ? this.#create() : (JSON.parse(known) as InitialData);
     const { autoCompactionRevisions: retentionRevisions, historyGivesWay: compactsForSpace } = settings;
     const everyRevisions = Math.max(COMPACTION_REVISIONS.min, Math.min(retentionRevisions, COMPACTION_REVISIONS.max));
     const { appliedIndex } = state.load();
@@ -278,13 +276,12 @@ export class NamespaceMember {
     if (this.backups?.setName(namespace) === true) this.#alarm.notLaterThan(this.backups.dueMs);
   }
 
-  #create(isOpen: boolean): InitialData {
+  #create(): InitialData {
     const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
     const initial = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
     writeMetadata(this.#storage.sql, "birth", JSON.stringify(initial));
-    // Namespaces of releases before 0.2 lack this entry, and allow anonymous access.
-    if (!isOpen) writeMetadata(this.#storage.sql, "closed", "yes");
-    this.#isClosed = !isOpen;
+    // Without this entry, a rollback to 0.10 or earlier would allow anonymous access.
+    writeMetadata(this.#storage.sql, "closed", "yes");
     return initial;
   }
 
@@ -509,18 +506,9 @@ export class NamespaceMember {
     return this.#isListed;
   }
 
-  /** @param isOpen whether the namespace allows anonymous access while it has no users */
-  listed(isOpen: boolean): void {
+  listed(): void {
     this.#isListed = true;
     writeMetadata(this.#storage.sql, "listed", "yes");
-    if (isOpen) removeMetadata(this.#storage.sql, "closed");
-    this.#isClosed &&= !isOpen;
-  }
-
-  /** Who has access: the users if there are any, otherwise the owner or everybody. */
-  get audience(): "owner" | "everybody" | "users" {
-    if (this.replica.store.auth.enabled) return "users";
-    return this.#isClosed ? "owner" : "everybody";
   }
 
   /** Ends all work on the tables, because they are about to be replaced. A new instance must then take over. */

@@ -32,14 +32,6 @@ const CLOSED =
   '--token ADMIN_TOKEN. Setting OPEN to "true" would let everybody read and write';
 /** Throttles warnings, since an object restarts on every wake-up. */
 const WARN_MS = 3_600_000;
-let warnedAt = -Infinity;
-
-function warnOfOpenStore(namespace: string | null): void {
-  if (Date.now() - warnedAt < WARN_MS) return;
-  warnedAt = Date.now();
-  log("warn", 'everybody can read and write this store: enable authentication, or set OPEN to "true" if that is wanted', { namespace });
-}
-
 let warnedOfMoveAt = -Infinity;
 
 /** After a move, the app commits at its new store, so the jobs of the original would be delivered again and again. */
@@ -160,17 +152,13 @@ export class QuorateNamespace {
     const isStranger = owners === undefined && !settings.isOpen;
     // Unauthorised requests must store nothing, or they could fill the directory and the storage.
     if (owners === undefined && !(await this.#exists())) {
-      const { wasOpen, hadAuth } = await this.#nameHistory(settings);
-      if (isStranger && !wasOpen) return closed(request, accessOf(settings));
+      if (isStranger) return closed(request, accessOf(settings));
+      const { hadAuth } = await this.#nameHistory(settings);
       if (hadAuth === true) return toResponse(errorReply(path, errNamespaceClosed(name)), request, accessOf(settings));
     }
     return this.#whileOpen(settings, async (open) => {
       const { member } = open;
-      if (isStranger) {
-        if (member.audience === "owner") await this.#listing; // which may enable anonymous access
-        if (member.audience === "owner") return closed(request, member.app.access);
-        if (member.audience === "everybody") warnOfOpenStore(this.#name);
-      }
+      if (isStranger && !member.replica.store.auth.enabled) return closed(request, member.app.access);
       // The URL of the request is known to reach this namespace.
       if (!isOwnersUrl(sent.url)) this.#clientUrl = originOf(sent.url) + (sent.headers.get(MOUNT) ?? "") + base;
       const existed = name === DEFAULT_NAMESPACE || member.exists;
@@ -282,7 +270,7 @@ export class QuorateNamespace {
   #register({ member, settings }: Open): Promise<void> {
     if (this.#listing !== null) return this.#listing;
     this.#listing = this.#askDirectory("PUT", settings, `?clusterId=${member.replica.clusterId}`)
-      .then(({ wasOpen }) => member.listed(wasOpen))
+      .then(() => member.listed())
       .catch((error: unknown) => log("error", "the namespace could not be listed", { namespace: this.#name, error }))
       .finally(() => (this.#listing = null));
     this.#state.waitUntil(this.#listing);

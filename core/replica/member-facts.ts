@@ -59,6 +59,10 @@ export interface TokenProblem {
 /** Maximum length of `MemberFacts.unmetDemand` and `MemberFacts.tokenProblems`. */
 export const SHARED_FINDINGS_MAX = 500;
 
+/** What other machines get at a client address that they can reach: everything, a refusal, or what their credentials allow. */
+export const EXPOSURES = ["open", "refused", "authenticated"] as const;
+export type Exposure = (typeof EXPOSURES)[number];
+
 export interface MemberFacts {
   readonly version: string;
   /** The commit of its build, if it is known. Releases before 0.9 omit it. */
@@ -96,6 +100,8 @@ export interface MemberFacts {
   readonly unmetDemand?: readonly UnmetDemand[];
   /** Only of users that have sent it a token. Releases before 0.9 omit it. */
   readonly tokenProblems?: readonly TokenProblem[];
+  /** Absent if it listens only on its own machine. Releases before 0.11 omit it. */
+  readonly exposure?: Exposure | undefined;
   /** Releases before 0.5 omit this and the following fields. */
   readonly settings?: SharedSettings;
   /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */
@@ -118,6 +124,7 @@ export function parseMemberFacts(response: unknown): MemberFacts | undefined {
     typeof version === "string" &&
     typeof (facts.commit ?? "") === "string" &&
     typeof (facts.directory ?? "") === "string" &&
+    typeof (facts.exposure ?? "") === "string" &&
     Array.isArray(problems) &&
     problems.every((problem) => typeof problem === "string") &&
     Array.isArray(certificates) &&

@@ -33,6 +33,7 @@ function closesPeer(host: string): Promise<boolean> {
 }
 
 const near = [await write("127.0.0.1"), await write("[::1]")];
-console.log(JSON.stringify({ near, far: await repliesFromFar(), closesPeer: await closesPeer(FAR) }));
+const { members } = (await (await fetch("http://127.0.0.1:2379/v1/incident")).json()) as { members: { exposure?: string }[] };
+console.log(JSON.stringify({ near, exposure: members[0]!.exposure, far: await repliesFromFar(), closesPeer: await closesPeer(FAR) }));
 await server.close();
 process.exit(0);

@@ -12,8 +12,8 @@ const ISOLATED = ["--map-root-user", "--net"];
 const canIsolate = spawnSync("unshare", [...ISOLATED, "ip", "-6", "address", "add", "::1/128", "dev", "lo"]).status === 0;
 
 test.skipIf(!canIsolate).each([
-  ["", { far: { write: 403, grpc: 7, health: 200 }, closesPeer: true }],
-  ["yes", { far: { write: 200, grpc: 0, health: 200 }, closesPeer: false }],
+  ["", { far: { write: 403, grpc: 7, health: 200 }, closesPeer: true, exposure: "refused" }],
+  ["yes", { far: { write: 200, grpc: 0, health: 200 }, closesPeer: false, exposure: "open" }],
 ])("0.0.0.0 with ALLOW_NONE_AUTHENTICATION=%s (skipped without network namespaces or IPv6)", async (consent, expected) => {
   const program = [process.execPath, join(import.meta.dirname, "protected-mode-program.ts"), tempDir("data")];
   const env = { ...process.env, ALLOW_NONE_AUTHENTICATION: consent };

@@ -20,7 +20,7 @@ test.skipIf(workerd === undefined)(
   "npm run dev:worker serves until Ctrl-C, with the given variables (skipped where workerd is not there)",
   async () => {
     const directory = tempDir("dev");
-    const before = await startQuorateWorker({ directory }); // as releases before 0.2 have run it
+    const before = await startQuorateWorker({ directory });
     await fetch(`${before.url}/v1/kv/old`, { method: "PUT", body: "kept" });
     await before.stop();
     const port = await freePort();

@@ -187,14 +187,15 @@ describe.skipIf(workerd === undefined)("a hosted store without users (skipped wh
   });
 
   const isThere = hasRelease(FIRST_RELEASE);
-  test.skipIf(!isThere)(`still serves anonymous clients if it is older${isThere ? "" : ` (${NEEDS_HISTORY})`}`, async () => {
+  test.skipIf(!isThere)(`refuses anonymous clients also if it is older than 0.2${isThere ? "" : ` (${NEEDS_HISTORY})`}`, async () => {
     const directory = tempDir("objects");
     const old = await startMiniflare({ entry: join(unpackRelease(FIRST_RELEASE), "runtime-worker", "worker.ts"), directory });
     expect(await ask(old, "/v1/kv/a", "PUT", {}, { old: true })).toMatchObject({ status: 201 });
     await old.dispose();
     const upgraded = await startMiniflare({ entry: WORKER, directory, vars: { ADMIN_TOKEN: "secret", BACKUP_EVERY: "1" } });
-    expect(await ask(upgraded, "/v1/kv/a")).toEqual({ status: 200, text: '{"old":true}' });
-    expect(await ask(upgraded, "/ns/another/v1/kv/a")).toMatchObject({ status: 404 });
+    expect(await ask(upgraded, "/v1/kv/a")).toMatchObject({ status: 401, text: expect.stringContaining("OPEN") });
+    expect(await ask(upgraded, "/v1/kv/a", "GET", BEARER)).toEqual({ status: 200, text: '{"old":true}' });
+    expect(await ask(upgraded, "/ns/another/v1/kv/a")).toMatchObject({ status: 401 });
     const backups = () => ask(upgraded, "/admin/namespaces/default/backups", "GET", BEARER);
     await untilTrue(async () => (await backups()).text.includes(".snap"), { what: () => "it is backed up, although nothing is written" });
     await upgraded.dispose();

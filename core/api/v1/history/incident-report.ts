@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import { hexId } from "../../../bytes/hex-id.ts";
-import type { SeenFacts } from "../../../replica/member-facts.ts";
+import { EXPOSURES, type SeenFacts } from "../../../replica/member-facts.ts";
 import type { MemberStatus, PeerInfo } from "../../../replica/member.ts";
 import { NO_ANSWER, type TransportStats } from "../../../replica/transport-port.ts";
 import type { Alarm } from "../../../store/command.ts";
@@ -93,6 +93,10 @@ export const memberOut = z.object({
     .record(z.string(), z.string())
     .optional()
     .describe("For administrators of the default store: the settings on which members should agree. Keys are hashed."),
+  exposure: z
+    .enum(EXPOSURES)
+    .optional()
+    .describe("For administrators of the default store: how it treats clients on other machines, if they can connect."),
 });
 export type SeenMember = Readonly<z.infer<typeof memberOut>>;
 
@@ -418,6 +422,7 @@ function seenMembers(input: IncidentInput): readonly SeenMember[] {
       ...(since === undefined ? {} : { since: Math.floor(since) }),
       ...(reported === undefined ? {} : reportedFields(reported, newest)),
       ...(isAdmin === true && reported?.settings !== undefined && { settings: reported.settings }),
+      ...(isAdmin === true && reported?.exposure !== undefined && { exposure: reported.exposure }),
     };
   });
   return seen.toSorted((a, b) => (a.name < b.name ? -1 : 1));

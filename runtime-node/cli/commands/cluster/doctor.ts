@@ -17,6 +17,7 @@ import { isListening, listenAddresses, peerAddresses } from "../../doctor/addres
 import { judgeBackups } from "../../doctor/backups.ts";
 import { clocks } from "../../doctor/clocks.ts";
 import { judgeEmptyMember } from "../../doctor/empty-member.ts";
+import { judgeExposure } from "../../doctor/exposure.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { judgeHistory } from "../../doctor/history.ts";
 import { clientUrlsOf, endpointsOfMember, isUnused, withAuthorityOf, withJoinedMembers } from "../../doctor/local-member.ts";
@@ -171,6 +172,7 @@ async function checkCluster({ cluster, settings }: Run, empty: Settings | undefi
     ...namespaceAlarms(survey, reported),
     ...namespaceQuotas(survey),
     ...missingNamespaces(views),
+    ...judgeExposure(reports[0]?.members ?? []),
     ...[judgeHistory(metrics), judgeBackups(metrics, Date.now()), clock].filter((one) => one !== undefined),
     ...addresses,
   ];
