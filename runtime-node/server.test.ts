@@ -77,7 +77,7 @@ test("gRPC is served beside a route, but not beside middleware for one method", 
 });
 
 test("beside middleware, gRPC is served only for a store that has authentication", async () => {
-  const { app, urls } = await start({ "listen-client-urls": ANY_PORT, namespaces: "shop" }, { middleware: [etag()] });
+  const { app, urls } = await start({ "listen-client-urls": ANY_PORT, namespaces: ["shop"] }, { middleware: [etag()] });
   const client = new GrpcClient(urls[0]!);
   onTestFinished(() => client.close());
   const statusIn = (namespace: string) => client.unary("/etcdserverpb.Maintenance/Status", EMPTY, { "quorate-namespace": namespace });
@@ -113,11 +113,15 @@ test.each<[object, object, string]>([
   await expect(start(settings, options)).rejects.toThrow(message);
 });
 
-test("the log names unknown settings, and a middleware factory that was not called", async () => {
+test("an unknown setting stops the start, unless it is undefined", async () => {
+  await expect(start({ dataDir: "a" } as object)).rejects.toThrow('unknown setting "dataDir"');
+  await start({ dataDir: undefined } as object);
+});
+
+test("the log names a middleware factory that was not called", async () => {
   const logger = createLogger("warn", false);
-  const [warn, error] = [vi.spyOn(logger, "warn").mockReturnValue(), vi.spyOn(logger, "error").mockReturnValue()];
-  const { app } = await start({ dataDir: "a", logger: "zap" } as object, { logger, middleware: [compress as never] });
-  expect(warn).toHaveBeenCalledWith(expect.stringContaining('"dataDir"'));
+  const error = vi.spyOn(logger, "error").mockReturnValue();
+  const { app } = await start({}, { logger, middleware: [compress as never] });
   expect((await app.request("/v1/kv/a")).status).toBe(500);
   expect(error.mock.calls[0]?.[0]).toMatchObject({ error: { message: expect.stringContaining("compress()") } });
 });
