@@ -10,6 +10,8 @@ import { startQuorate } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 
 const FLAGS = ["--namespaces", "*", "--push-hosts", "127.0.0.1"];
+/** The default store and the namespace have the same password. */
+const ROOT = ["--user", "root:tenant"];
 const QUEUE = "/v1/queues/bills";
 const file = join(tempDir("backup"), "backup.snap");
 const received: string[] = [];
@@ -34,7 +36,7 @@ beforeAll(async () => {
   await once(receiver.listen(0, "127.0.0.1"), "listening");
   origin = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
   original = await startQuorate({ flags: FLAGS });
-  const main = new StoreAt(original.url);
+  const main = await new StoreAt(original.url).secure("tenant");
   await main.in("earlier").put("a", "1");
   // A name that was deleted once has another generation.
   for (const method of ["PUT", "DELETE", "PUT"]) await main.json(method, "/admin/namespaces/orders", method === "PUT" ? {} : undefined);
@@ -42,7 +44,7 @@ beforeAll(async () => {
   await orders.json("PUT", `${QUEUE}/target`, { url: `${origin}/secret-path` });
   await orders.json("POST", `${QUEUE}/target/pause`);
   await orders.json("POST", QUEUE, {});
-  expect(await quorate("snapshot", "save", file, "--endpoints", main.url)).toMatchObject({ code: 0 });
+  expect(await quorate("snapshot", "save", file, "--endpoints", main.url, ...ROOT)).toMatchObject({ code: 0 });
   await orders.json("POST", `${QUEUE}/target/resume`);
   savedId = await nextId();
   await expectNewId(orders);
@@ -79,13 +81,13 @@ async function restoreCluster(...flags: readonly string[]) {
 }
 
 test("a namespace under another name is paused", async () => {
-  const { code, stderr } = await quorate("namespace", "restore", "copy", file, "--from", "orders", "--endpoints", original.url);
+  const { code, stderr } = await quorate("namespace", "restore", "copy", file, "--from", "orders", "--endpoints", original.url, ...ROOT);
   expect([code, stderr]).toEqual([0, expect.stringContaining("quorate jobs resume --endpoints URL/ns/copy")]);
   await expectPausedUntilResumed(await signIn(original.url, "copy"));
 }, 60_000);
 
 test("each job of a copy reports the pause, and a subscription catches up afterwards", async () => {
-  const args = ["namespace", "restore", "reporting", file, "--from", "orders", "--endpoints", original.url];
+  const args = ["namespace", "restore", "reporting", file, "--from", "orders", "--endpoints", original.url, ...ROOT];
   expect(await quorate(...args)).toMatchObject({ code: 0 });
   const copy = await signIn(original.url, "reporting");
   const [schedule, subscription] = ["/v1/schedules/daily", "/v1/subscriptions/carts"];
@@ -106,9 +108,35 @@ test("each job of a copy reports the pause, and a subscription catches up afterw
 }, 60_000);
 
 test("an import lists its destinations, unless the keys get a prefix", async () => {
-  const args = ["import", file, "--from-namespace", "orders", "--dry-run", "--endpoints", `${original.url}/ns/earlier`];
-  expect((await quorate(...args)).stderr).toContain(`will call: ${origin}. To pause`);
-  expect(await quorate(...args, "--prefix", "old")).toMatchObject({ code: 0, stderr: expect.not.stringContaining("will call") });
+  const args = ["import", file, "--from-namespace", "orders", "--dry-run", "--endpoints", `${original.url}/ns/earlier`, ...ROOT];
+  expect((await quorate(...args)).stderr).toContain(`would be paused. The imported ones call: ${origin}\n`);
+  expect(await quorate(...args, "--prefix", "old")).toMatchObject({ code: 0, stderr: expect.not.stringContaining("paused") });
+}, 60_000);
+
+test("an import pauses the jobs, and says so last", async () => {
+  const { code, stderr } = await quorate(
+    "import",
+    file,
+    "--from-namespace",
+    "orders",
+    "--endpoints",
+    `${original.url}/ns/imported`,
+    ...ROOT,
+  );
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/quorate jobs resume --endpoints URL\/ns\/imported\n$/)]);
+  const copy = (await new StoreAt(original.url).as("root", "tenant")).in("imported");
+  expect(await copy.json("GET", `${QUEUE}/target`)).toMatchObject({ problem: expect.stringContaining("quorate jobs resume") });
+}, 60_000);
+
+test("a namespace is paused in another cluster, but not where it has its jobs already", async () => {
+  const staging = await startQuorate({ flags: FLAGS });
+  onTestFinished(() => staging.stop());
+  await new StoreAt(staging.url).secure("tenant");
+  const restore = () => quorate("namespace", "restore", "orders", file, "--endpoints", staging.url, ...ROOT);
+  expect((await restore()).stderr).toMatch(/quorate jobs resume --endpoints URL\/ns\/orders\n$/);
+  const flags = ["--endpoints", `${staging.url}/ns/orders`, "--user", "root:tenant"];
+  expect(await quorate("jobs", "resume", ...flags)).toMatchObject({ stdout: "Jobs resumed\n" });
+  expect(await restore()).toMatchObject({ code: 0, stderr: expect.not.stringContaining("paused") });
 }, 60_000);
 
 test("a drill is paused, and writes no backups even after it is resumed", async () => {
@@ -118,13 +146,18 @@ test("a drill is paused, and writes no backups even after it is resumed", async 
   expect(existsSync(backups)).toBe(false);
 }, 60_000);
 
-test("an ordinary restore lists its destinations and runs, with new IDs each time", async () => {
+test("an ordinary restore is paused too and says so last, and then runs with new IDs each time", async () => {
   for (let run = 0; run < 2; run++) {
     const { stderr, backups, orders } = await restoreCluster();
-    expect(stderr).toContain(`of orders will call: ${origin}\n`);
-    await orders.json("POST", `${QUEUE}/target/resume`);
-    expect(await nextId()).toBe(savedId);
-    await expectNewId(orders);
+    expect(stderr).toMatch(new RegExp(`would call: ${origin}\\. .* jobs resume --endpoints URL/ns/orders\n$`));
+    await expectPausedUntilResumed(orders);
     expect(existsSync(backups)).toBe(true);
   }
 }, 90_000);
+
+test("a namespace that returns to its own backup is not paused", async () => {
+  const orders = await signIn(original.url, "orders");
+  await orders.json("PUT", `${QUEUE}/target`, { url: `${origin}/other-path` });
+  const result = await quorate("namespace", "restore", "orders", file, "--overwrite", "--endpoints", original.url, ...ROOT);
+  expect(result).toMatchObject({ code: 0, stderr: expect.not.stringContaining("jobs resume") });
+}, 60_000);

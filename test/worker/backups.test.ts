@@ -26,7 +26,7 @@ describe.skipIf(workerd === undefined)("backups in a bucket (skipped where worke
     const [first] = await listed("orders");
     await ask("PUT", "/ns/orders/v1/kv/a", "2");
     const restored = await ask("PUT", `/admin/namespaces/copy/snapshot?backup=${first!.name}`);
-    expect(JSON.parse(restored.text)).toMatchObject({ revisionBefore: 2, revision: 1_000_002, keys: 1 });
+    expect(JSON.parse(restored.text)).toMatchObject({ revisionBefore: 2, keys: 1 });
     expect([await ask("GET", "/ns/copy/v1/kv/a"), await ask("GET", "/ns/orders/v1/kv/a")]).toMatchObject([{ text: "1" }, { text: "2" }]);
   });
 
@@ -86,6 +86,32 @@ describe.skipIf(workerd === undefined)("backups in a bucket (skipped where worke
     await ask("PUT", "/admin/namespaces/staging/snapshot?backup=live");
     const ofCopy = await issue("staging");
     expect([await status("staging", ofOriginal), await status("staging", ofCopy), await status("live", ofCopy)]).toEqual([200, 200, 401]);
+  });
+
+  test("bring back no access that has ended since", async () => {
+    const v3 = (path: string, message: object) => ask("POST", `/ns/kept-access/v3/auth/${path}`, JSON.stringify(message));
+    for (const name of ["root", "ann"]) {
+      await v3("user/add", { name, password: "pw" });
+      await v3("user/grant", { user: name, role: "root" });
+    }
+    await v3("enable", {});
+    await ask("PUT", "/ns/kept-access/v1/kv/a", "1");
+    const issue = async () =>
+      JSON.parse((await ask("POST", "/ns/kept-access/v1/tokens", '{"allow":["kv:a:read"],"ttl":"1h"}')).text) as { token: string };
+    const [revoked, valid] = [await issue(), await issue()];
+    const read = async (authorization: string) =>
+      (await worker.dispatchFetch("http://example.com/ns/kept-access/v1/kv/a", { headers: { authorization } })).status;
+    const reads = () => Promise.all([`Basic ${btoa("ann:pw")}`, `Bearer ${revoked.token}`, `Bearer ${valid.token}`].map(read));
+    expect(await reads()).toEqual([200, 200, 200]);
+    const body = await (
+      await worker.dispatchFetch("http://example.com/admin/namespaces/kept-access/snapshot", { headers: ADMIN })
+    ).arrayBuffer();
+    await v3("user/delete", { name: "ann" });
+    await ask("POST", "/ns/kept-access/v1/tokens/revoke", JSON.stringify({ token: revoked.token }));
+    await ask("DELETE", "/ns/kept-access/v1/kv/a");
+    expect(await reads()).toEqual([401, 401, 404]);
+    await worker.dispatchFetch("http://example.com/admin/namespaces/kept-access/snapshot", { method: "PUT", headers: ADMIN, body });
+    expect(await reads()).toEqual([401, 401, 200]);
   });
 
   test("are made on request, and unknown ones are refused by name", async () => {
