@@ -9,7 +9,7 @@ const KEY_RULES = /^(properties|\w+Properties|propertyNames|dependen\w+|\$\w*[rR
 /** These concern the whole configuration, but the store checks each value by itself. */
 const RULES_ACROSS_KEYS = ["required", "dependentRequired", "minProperties", "maxProperties"];
 
-const EXAMPLE = "For a Zod object, pass z.toJSONSchema(object.partial())";
+const EXAMPLE = 'For a Zod object, pass z.toJSONSchema(object.partial(), { io: "input" })';
 
 /** Returns the schema as it is stored. @throws QuorateError `badField` if the store would not enforce it */
 export function jsonSchemaOf(given: unknown): object {

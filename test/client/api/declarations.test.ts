@@ -19,7 +19,7 @@ test.each<[object, string]>([
 });
 
 test("the same configuration schema creates no new revision", async () => {
-  const declare = (type: string) => store.run(setConfigSchema(store.client().q, "app", { type }));
+  const declare = (type: string) => store.run(setConfigSchema(store.client().q, "app", { properties: { port: { type } } }));
   const { revision } = await declare("object");
   expect([await declare("object"), await declare("string")]).toEqual([{ revision }, { revision: revision + 1 }]);
 });

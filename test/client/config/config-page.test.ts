@@ -260,7 +260,8 @@ describe("Failures", () => {
 
 describe("Validate values", () => {
   test("setSchema takes a converted Zod object", async () => {
-    await store.run(config.setSchema(z.toJSONSchema(z.object({ port: z.coerce.number() }).partial())));
+    await store.run(config.setSchema(z.toJSONSchema(z.object({ port: z.number(), sale: z.stringbool() }).partial(), { io: "input" })));
+    await store.run(config.set("sale", "yes"));
     await expect(store.run(config.set("port", "x"))).rejects.toMatchObject(SCHEMA_FAILED);
   });
 

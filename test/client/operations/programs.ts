@@ -71,7 +71,7 @@ export const PROGRAMS: Readonly<Record<string, (q: sdk.FullClient) => Promise<un
     return [
       revision,
       await sdk.acknowledgeConfig(q, "app", "me", revision),
-      await sdk.setConfigSchema(q, "app", { type: "object" }),
+      await sdk.setConfigSchema(q, "app", { properties: { other: { type: "string" } } }),
       await sdk.setConfigSchema(q, "app", null),
     ];
   },

@@ -33,7 +33,7 @@ describe.each<[string, (guard: string) => Promise<unknown>]>([
         store
           .client()
           .q.resumeLock("a", LEASE)
-          .then((hold) => "release" in hold && hold.release()),
+          .then((hold) => ("release" in hold ? hold.release() : undefined)),
       ),
   ],
 ])("a release with %s", (_, release) => {
