@@ -6,7 +6,7 @@ import type { GuardedTls } from "../../adapters/node-tls/certificate-guard.ts";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isTls } from "./certificate-names.ts";
-import type { TlsSource } from "./tls-source.ts";
+import type { AuthorityCheck, TlsSource } from "./tls-source.ts";
 
 export class ListenerTls implements GuardedTls {
   /** Whether clients without a certificate from a trusted authority are refused. */
@@ -42,6 +42,11 @@ export class ListenerTls implements GuardedTls {
   /** The authorities for the certificates of clients. */
   authorities(): readonly X509Certificate[] {
     return this.#source.authorities();
+  }
+
+  /** See `TlsSource.guardAuthorities`. */
+  guardAuthorities(check: AuthorityCheck): void {
+    this.#source.guardAuthorities(check);
   }
 
   /** See `TlsSource.expiries`. */

@@ -5,7 +5,7 @@ import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
 import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
 import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isOneOf } from "./certificate-names.ts";
-import type { TlsSource } from "./tls-source.ts";
+import type { AuthorityCheck, TlsSource } from "./tls-source.ts";
 
 export class MemberTls implements PeerTls {
   readonly requiresCertificate: boolean;
@@ -43,6 +43,11 @@ export class MemberTls implements PeerTls {
   /** The authorities for the certificates of members. */
   authorities(): readonly X509Certificate[] {
     return this.#source.authorities();
+  }
+
+  /** See `TlsSource.guardAuthorities`. */
+  guardAuthorities(check: AuthorityCheck): void {
+    for (const source of [this.#source, this.#client]) source.guardAuthorities(check);
   }
 
   /** See `TlsSource.expiries`. */

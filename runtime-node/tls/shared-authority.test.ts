@@ -1,3 +1,5 @@
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
 import { Authority, hasOpenssl } from "../../test/helpers/authority.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
@@ -16,7 +18,7 @@ describe.skipIf(!hasOpenssl())("the authority of clients", () => {
     authorities = { same, intermediate: new Authority(directory, "intermediate", same), other: new Authority(directory, "other") };
   });
 
-  async function check(ofClients: keyof typeof authorities, more: Partial<Settings> = {}): Promise<void> {
+  async function check(ofClients: keyof typeof authorities, more: Partial<Settings> = {}) {
     const { cert, key } = authorities.same.issue("member");
     const urls = ["https://127.0.0.1:1"];
     const settings: Settings = {
@@ -25,19 +27,59 @@ describe.skipIf(!hasOpenssl())("the authority of clients", () => {
       ...{ "listen-peer-urls": urls, "peer-cert-file": cert, "peer-key-file": key, "peer-trusted-ca-file": authorities.same.cert },
       ...more,
     };
-    const host = { directory, log: () => {}, nowMs: Date.now };
-    checkClientsAreNoPeers(settings, await clientTls(settings, host), await memberTls(settings, host));
+    const host = { directory, sources: [], log: () => {}, nowMs: Date.now };
+    const [clients, members] = [(await clientTls(settings, host))!, (await memberTls(settings, host))!];
+    checkClientsAreNoPeers(settings, clients, members);
+    return { clients, members };
   }
 
   test.each(["same", "intermediate"] as const)("must not be accepted by members: %s", async (ofClients) => {
     await expect(check(ofClients)).rejects.toThrow("any client could act as a member: set --peer-cert-allowed-cn");
   });
 
-  test("can be another one", () => check("other"));
+  test("can be another one", async () => void (await check("other")));
+
+  describe("in a changed file", () => {
+    async function start(more: Partial<Settings> = {}) {
+      const folder = tempDir("tls");
+      const files = { clients: join(folder, "clients.pem"), members: join(folder, "members.pem") };
+      copyFileSync(authorities.other.cert, files.clients);
+      copyFileSync(authorities.same.cert, files.members);
+      const tls = await check("other", { "trusted-ca-file": files.clients, "peer-trusted-ca-file": files.members, ...more });
+      const trust = (side: keyof typeof files, ...trusted: Authority[]): void =>
+        writeFileSync(files[side], trusted.map(({ cert }) => readFileSync(cert, "utf8")).join(""));
+      const stateOf = (side: keyof typeof files) => ({ refused: tls[side].expiries()[0]!.refused, count: tls[side].authorities().length });
+      return { trust, stateOf };
+    }
+    const REFUSED = { refused: expect.stringContaining("any client could act as a member"), count: 1 };
+    const ACCEPTED = { refused: undefined, count: 2 };
+
+    test.each(["clients", "members"] as const)("of %s is refused if both would trust it, until the file is corrected", async (side) => {
+      const { trust, stateOf } = await start();
+      trust(side, authorities.same, authorities.other);
+      expect(stateOf(side)).toEqual(REFUSED);
+      trust(side, side === "clients" ? authorities.other : authorities.same, new Authority(tempDir("tls"), "next"));
+      expect(stateOf(side)).toEqual(ACCEPTED);
+    });
+
+    test("is used by only one side if both files get it at once", async () => {
+      const { trust, stateOf } = await start();
+      const next = new Authority(tempDir("tls"), "next");
+      trust("clients", authorities.other, next);
+      trust("members", authorities.same, next);
+      expect([stateOf("clients"), stateOf("members")]).toEqual([ACCEPTED, REFUSED]);
+    });
+
+    test("can become that of the members if their names are restricted", async () => {
+      const { trust, stateOf } = await start({ "peer-cert-allowed-cn": "member" });
+      trust("clients", authorities.same, authorities.other);
+      expect(stateOf("clients")).toEqual(ACCEPTED);
+    });
+  });
 
   test.each<Partial<Settings>>([
     { "peer-cert-allowed-cn": "member" },
     { "peer-cert-allowed-hostname": "localhost" },
     { "listen-peer-urls": undefined },
-  ])("can be that of the members with %o", (more) => check("same", more));
+  ])("can be that of the members with %o", async (more) => void (await check("same", more)));
 });

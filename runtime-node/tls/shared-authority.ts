@@ -5,16 +5,26 @@ import type { Settings } from "../config/settings.ts";
 import type { ListenerTls } from "./listener-tls.ts";
 import type { MemberTls } from "./member-tls.ts";
 
-/** @throws ConfigError if the peer port would accept the certificates that identify clients */
+/**
+ * Checks the authorities now, and whenever their files change.
+ * @throws ConfigError if the peer port would accept the certificates that identify clients
+ */
 export function checkClientsAreNoPeers(settings: Settings, clients: ListenerTls | undefined, members: MemberTls | undefined): void {
   const isRestricted = (settings["peer-cert-allowed-cn"] ?? settings["peer-cert-allowed-hostname"]) !== undefined;
   if (isRestricted || settings["listen-peer-urls"] === undefined || clients === undefined || members === undefined) return;
-  const shared = findSharedAuthority(clients.authorities(), members.authorities());
-  if (shared === undefined) return;
-  throw new ConfigError(
+  const conflict = describeConflict(clients.authorities(), members.authorities());
+  if (conflict !== undefined) throw new ConfigError(conflict);
+  clients.guardAuthorities((changed) => describeConflict(changed, members.authorities()));
+  members.guardAuthorities((changed) => describeConflict(clients.authorities(), changed));
+}
+
+function describeConflict(ofClients: readonly X509Certificate[], ofMembers: readonly X509Certificate[]): string | undefined {
+  const shared = findSharedAuthority(ofClients, ofMembers);
+  if (shared === undefined) return undefined;
+  return (
     `--trusted-ca-file and --peer-trusted-ca-file both accept certificates from ${shared.subject.replaceAll("\n", ", ")}, ` +
-      "so any client could act as a member: set --peer-cert-allowed-cn to the common names of the members' certificates, " +
-      "separated by commas, or give the members an authority of their own",
+    "so any client could act as a member: set --peer-cert-allowed-cn to the common names of the members' certificates, " +
+    "separated by commas, or give the members an authority of their own"
   );
 }
 

@@ -17,6 +17,9 @@ const RECHECK_MS = 1_000;
 
 export type TlsLog = (level: "info" | "warn" | "error", message: string, details?: Record<string, unknown>) => void;
 
+/** Returns the reason to refuse the authorities in a changed file, if there is one. */
+export type AuthorityCheck = (authorities: readonly X509Certificate[]) => string | undefined;
+
 export interface TlsSourceOptions {
   /** For the log: "clients" or "members". */
   readonly name: string;
@@ -42,6 +45,7 @@ export class TlsSource {
   #refused: { readonly reason: string; readonly atMs: number } | undefined;
   /** The `nextUpdate` of the last revocation list that was logged as out of date. */
   #loggedNextUpdate: number | undefined;
+  #checkAuthorities: AuthorityCheck | undefined;
 
   /** @throws ConfigError for an unusable file */
   constructor(options: TlsSourceOptions) {
@@ -62,6 +66,11 @@ export class TlsSource {
   /** The authorities in use. */
   authorities(): readonly X509Certificate[] {
     return this.#material.authorities;
+  }
+
+  /** Refuses changed files whose authorities fail this check. */
+  guardAuthorities(check: AuthorityCheck): void {
+    this.#checkAuthorities = check;
   }
 
   /** When the certificates that the next connection would use expire. The first entry also says why changed files are not in use. */
@@ -95,7 +104,11 @@ export class TlsSource {
       return { source, material, renewed: cert === source.#material.options.cert ? undefined : cert, reason: source.#regression(material) };
     });
     for (const { source, material, renewed, reason: own } of offers) {
-      const reason = own ?? offers.find((one) => renewed !== undefined && one.renewed === renewed && one.reason !== undefined)?.reason;
+      // The authorities are checked only now, because the result depends on what the other sources have just accepted.
+      const reason =
+        source.#checkAuthorities?.(material.authorities) ??
+        own ??
+        offers.find((one) => renewed !== undefined && one.renewed === renewed && one.reason !== undefined)?.reason;
       if (reason === undefined) source.#accept(material);
       else source.#refuse(material, reason, changed.includes(source));
     }
@@ -131,7 +144,7 @@ export class TlsSource {
     this.#logRefusal(reason);
     // A revocation or a new authority must not wait for a usable certificate.
     const mixed = withCertificateOf(this.#material, material);
-    if (this.#regression(mixed) === undefined) this.#material = mixed;
+    if ((this.#checkAuthorities?.(mixed.authorities) ?? this.#regression(mixed)) === undefined) this.#material = mixed;
   }
 
   /**
