@@ -9,7 +9,11 @@ import type { Member } from "../../core/replica/member.ts";
 /** Every series that has a name from the data also has this label: see named-series.ts. */
 const OF_NAMESPACE = /^\w+\{(?:.*,)?namespace=".*\n/gm;
 const DIRECTORY = /,directory="(?:[^"\\]|\\.)*"/g;
-const HINT = "# Series with names are left out. To get them, scrape --listen-metrics-urls, or sign in as an administrator.\n";
+/** A series and not just a comment, so that Prometheus can report that some of its alerts cannot fire. */
+const NAMES_HIDDEN = `# HELP quorate_metrics_names_hidden Series with names are left out. To get them, scrape --listen-metrics-urls, or sign in as an administrator.
+# TYPE quorate_metrics_names_hidden gauge
+quorate_metrics_names_hidden 1
+`;
 
 export interface ClientMetricsDeps {
   readonly member: Member;
@@ -41,5 +45,5 @@ function withoutNames(page: string): string {
     const rest = metric.replaceAll(OF_NAMESPACE, "");
     return rest === metric || /^\w/m.test(rest) ? rest : "";
   });
-  return HINT + kept.join("").replaceAll(DIRECTORY, "");
+  return NAMES_HIDDEN + kept.join("").replaceAll(DIRECTORY, "");
 }

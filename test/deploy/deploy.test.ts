@@ -274,8 +274,11 @@ describe("Prometheus and Grafana", () => {
   });
 
   test("alerts and dashboard only use metrics that a member provides", async () => {
-    const server = await startQuorate({ flags: ["--backup-to", tempDir("backups")] });
-    const page = await (await fetch(`${server.url}/metrics`)).text();
+    const monitoring = `http://127.0.0.1:${(await freePorts(1))[0]}`;
+    const flags = ["--backup-to", tempDir("backups"), "--listen-metrics-urls", monitoring, "--hide-namespace-metrics"];
+    const server = await startQuorate({ flags });
+    // One gauge is only on the page without names.
+    const page = (await Promise.all([server.url, monitoring].map(async (url) => (await fetch(`${url}/metrics`)).text()))).join("");
     const types = new Map([...page.matchAll(/^# TYPE (\S+) (\S+)$/gm)].map(([, name, type]) => [name!, type!]));
     const there = new Set([...types].flatMap(([name, type]) => (type === "histogram" ? [`${name}_bucket`] : [name])));
     const alerts = parseYaml(file("observability", "alerts.yaml")) as { groups: { rules: { expr: string }[] }[] };

@@ -36,9 +36,11 @@ test("with authentication, only administrators and the metrics address get names
   for (const page of [await pageAt(monitoring), await pageAt(server.url, as("root:pw"))]) {
     expect(page).toContain('quorate_namespace_keys{namespace="tenant-one"} 1');
     expect(page).toContain(dataDir);
+    expect(page).not.toContain("quorate_metrics_names_hidden");
   }
   for (const headers of [{}, as("ann:pw"), as("root:wrong")]) {
     const page = await pageAt(server.url, headers);
+    expect(page).toContain("\nquorate_metrics_names_hidden 1\n");
     expect(page).toMatch(/^quorate_disk_free_bytes\{name="\w+"\} \d/m);
     for (const name of ["tenant-one", dataDir, "quorate_namespace_keys "]) expect(page).not.toContain(name);
   }

@@ -133,6 +133,23 @@ tests:
         eval_time: 15m
         exp_samples:
           - { labels: '{alertname="QuorateMemberNotScraped",name="b"}', value: 1 }
+  - name: the members of one cluster are scraped without credentials, until that is corrected
+    interval: 1m
+    input_series:
+      - { series: 'quorate_metrics_names_hidden{job="quorate",release="shop",instance="a"}', values: "1x19 stale" }
+      - { series: 'quorate_metrics_names_hidden{job="quorate",release="shop",instance="b"}', values: "1x19 stale" }
+      - { series: 'quorate_metrics_names_hidden{job="quorate",release="blog",instance="c"}', values: "1x4 stale" }
+    alert_rule_test:
+      - { eval_time: 14m, alertname: QuorateMetricsIncomplete, exp_alerts: [] }
+      - eval_time: 15m
+        alertname: QuorateMetricsIncomplete
+        exp_alerts:
+          - exp_labels: { severity: warning, job: quorate, release: shop }
+            exp_annotations:
+              summary: Prometheus gets no metrics of services, jobs, tokens and namespaces
+              description: Their alerts cannot fire. Scrape an address in --listen-metrics-urls, or send an administrator's credentials.
+              runbook: docs/operations/monitoring.md#metrics-are-incomplete
+      - { eval_time: 20m, alertname: QuorateMetricsIncomplete, exp_alerts: [] }
   - name: no leader at one member, briefly and then for longer
     interval: 1m
     input_series:

@@ -126,6 +126,14 @@ groups:
           summary: "Prometheus gets no metrics from member {{ $labels.name }}"
           description: The other members reach it. Add it to the targets, or read the error of its target.
           runbook: docs/operations/monitoring.md#a-member-is-not-scraped
+      - alert: QuorateMetricsIncomplete
+        expr: group by (job, release) (quorate_metrics_names_hidden{job="quorate"})
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Prometheus gets no metrics of services, jobs, tokens and namespaces
+          description: Their alerts cannot fire. Scrape an address in --listen-metrics-urls, or send an administrator's credentials.
+          runbook: docs/operations/monitoring.md#metrics-are-incomplete
       # Both ends of the connection answer Prometheus. `for` exceeds the time until a scrape finds that one of them has stopped.
       - alert: QuorateNetworkPartition
         expr: |
