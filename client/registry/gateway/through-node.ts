@@ -37,7 +37,10 @@ export async function forwardThroughNode(
     const encodings = compressed ? [] : encodingsOf(headers.get("content-encoding"));
     // For zstd, Node drops all frames but the first, and Node 22 does not notice data that ends early.
     if (encodings.length > 0 && !encodings.includes("zstd")) {
-      if (hasByteRanges(status, headers)) return void received.close();
+      if (hasByteRanges(status, headers)) {
+        received.close();
+        return undefined;
+      }
       describeDecoded(headers);
       return publicResponse({ status, statusText, headers, body: hasBody ? received.stream(encodings) : null }, route);
     }
