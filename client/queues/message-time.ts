@@ -1,13 +1,11 @@
-/** When a message is delivered. Every call that adds one understands the same options, so that none sends it early. */
+/** When a message is delivered. */
 import { errBadField } from "../../core/errors.ts";
-import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
+import { type Duration, optionalMs } from "../../core/recipes/durations.ts";
 
-/** The options of `Queue.put`, and those of `enqueue`. */
+/** The options of `Queue.put` that say when. */
 interface TimeOptions {
-  readonly delay?: unknown;
+  readonly delay?: Duration | undefined;
   readonly at?: unknown;
-  readonly delayMs?: number | undefined;
-  readonly atMs?: number | undefined;
 }
 
 /** RFC 3339. Without an offset, the time would depend on the machine's zone. */
@@ -15,15 +13,10 @@ const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/
 /** In 1973. A smaller number is a time in seconds, or a duration. */
 const TIME_MS_MIN = 1e11;
 
-/** Replaces the options for the time of a message by `delayMs` and `atMs`. @throws QuorateError `badField` */
-export function withMessageTime<O extends object>(options: O): Omit<O, keyof TimeOptions> & Record<"delayMs" | "atMs", number | undefined> {
-  const { delay, at, delayMs, atMs, ...others }: O & TimeOptions = options;
-  if (delay instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
-  return {
-    ...others,
-    delayMs: delay === undefined ? delayMs : milliseconds(delay as Duration, "delay"),
-    atMs: parseTime(at) ?? atMs,
-  };
+/** Converts the options for the time of a message to milliseconds. @throws QuorateError `badField` */
+export function messageTime({ delay, at }: TimeOptions): Record<"delayMs" | "atMs", number | undefined> {
+  if ((delay as unknown) instanceof Date) throw errBadField("delay", "delay must be a duration: pass a Date as the option at");
+  return { delayMs: optionalMs(delay, "delay"), atMs: parseTime(at) };
 }
 
 /** @returns milliseconds since 1970; undefined if there is no time, as in an empty form field */

@@ -16,7 +16,6 @@ import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { pollOnce } from "../operations/polls.ts";
 import { sendAcknowledgement } from "./queue-acks.ts";
-import { withMessageTime } from "./message-time.ts";
 import { sendMessages } from "./queue-puts.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { withUnit } from "../../core/recipes/durations.ts";
@@ -48,10 +47,9 @@ export async function enqueue(
   options: EnqueueOptions = {},
 ): Promise<string[]> {
   refuseUnknown("enqueue", options, ["delayMs", "atMs", "priority", "group", "itemName", "idempotencyKey", "signal"]);
-  const timed = withMessageTime(options);
-  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal } = timed;
+  const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal } = options;
   const encoded = bodies.map(asBytes);
-  return runOperation("enqueue", local.enqueue, [context, name, encoded, timed], async (store) => {
+  return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
     const path = pathWith(`${queuePath(name)}/batch`, { delay: withUnit(delay), at, priority, group, item });
     return sendMessages(store, context.host, { queue: name, path, bodies: encoded, idempotencyKey, itemName: item, signal });

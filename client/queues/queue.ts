@@ -6,7 +6,7 @@ import { type Duration, milliseconds, optionalMs, withUnit } from "../../core/re
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errNoResponse, errUnsupported, isQuorateError } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import { withMessageTime } from "./message-time.ts";
+import { messageTime } from "./message-time.ts";
 import { abandonTxns } from "../operations/uncommitted.ts";
 import { handleMessage } from "./message-writes.ts";
 import { deleteQueue } from "../operations/deletion.ts";
@@ -213,14 +213,16 @@ export class Queue<T, In = T> implements TxnQueue<In> {
   /** Adds up to 50 messages, all or none. @returns their IDs, in the order of the values @throws QuorateError `queueFull`, `badField` */
   async putAll(values: readonly In[], options: PutMessageOptions = {}): Promise<string[]> {
     refuseUnknown("adding a message", options, ["delay", "at", "priority", "group", "itemName", "idempotencyKey", "signal"]);
-    const { delayMs, atMs, priority, group, itemName, idempotencyKey, signal } = withMessageTime(options);
+    const { priority, group, itemName, idempotencyKey, signal } = options;
+    const { delayMs, atMs } = messageTime(options);
     const bodies = await Promise.all(values.map(async (value) => this.#codec.encode(value)));
     return enqueue(this.#context, this.#name, bodies, { delayMs, atMs, priority, group, itemName, idempotencyKey, signal });
   }
 
   /** Returns the operation that adds a message. Call `txn.enqueue` instead. @throws QuorateError `unsupported` with etcd */
   async enqueueOperation(value: In, options: TxnMessageOptions = {}): Promise<Operation> {
-    const { delayMs = 0, atMs, priority, group } = withMessageTime(options);
+    const { priority, group } = options;
+    const { delayMs = 0, atMs } = messageTime(options);
     if (operationStore(this.#context) === undefined) throw errUnsupported("enqueue in a transaction needs the v1 API of Quorate");
     const names = { queue: utf8Encode(this.#name), group: group === undefined ? undefined : utf8Encode(group) };
     const time = atMs === undefined ? undefined : new Date(atMs).toISOString();

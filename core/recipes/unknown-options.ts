@@ -12,8 +12,10 @@ export function refuseUnknown<Options extends object>(
   known: readonly NoInfer<keyof Options & string>[],
 ): void {
   if (options === undefined || options === null) return;
-  if (typeof options !== "object") throw errBadField("options", `${call} takes ${listOf(known)}, and was given a ${typeof options}`);
-  if (!isPlain(options)) return;
+  // An instance of a class, such as a hold or a `Request`, may be passed for its signal.
+  if (typeof options === "object" && "signal" in options && !isPlain(options)) return;
+  const type = Object.prototype.toString.call(options).slice("[object ".length, -1);
+  if (type !== "Object") throw errBadField("options", `${call} takes ${listOf(known)}, and was given a value of the type ${type}`);
   for (const name in options) {
     if (options[name] === undefined || known.includes(name)) continue;
     const meant = known.find((other) => other.toLowerCase() === name.toLowerCase());
@@ -28,7 +30,7 @@ export function refuseUnknown<Options extends object>(
  * @throws QuorateError `badField`
  */
 export function refuseOptions(call: string, ...given: unknown[]): void {
-  for (const value of given) if (typeof value === "object" && value !== null) refuseUnknown(call, value, []);
+  for (const value of given) if (typeof value === "object" && value !== null && isPlain(value)) refuseUnknown(call, value, []);
 }
 
 /** Applies `refuseOptions` to the arguments that follow the parameters of an arrow function, which has no `arguments`. */
@@ -39,10 +41,7 @@ export function withoutOptions<Args extends unknown[], T>(call: string, run: (..
   };
 }
 
-/**
- * An instance of a class, such as a hold or a `Request`, may be passed for its `signal`. The test holds for objects of another realm too,
- * such as those of a test runner's sandbox.
- */
+/** The test holds for objects of another realm too, such as those of a test runner's sandbox. */
 function isPlain(options: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(options);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

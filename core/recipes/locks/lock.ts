@@ -61,7 +61,8 @@ export interface LockState {
  * @throws QuorateError `held` on timeout, `sessionLost`, `badField`; the signal's reason
  */
 export async function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold> {
-  return acquireLockUnder(context, prefixOf(KIND, name), options, name);
+  const { wait, owner, ttl, id, session, signal } = options; // the client has more options
+  return acquireLockUnder(context, prefixOf(KIND, name), { wait, owner, ttl, id, session, signal }, name);
 }
 
 /** Like `acquireLock`, under a custom prefix, as `etcdctl lock` uses. @param prefix ends with a slash @param name name for errors */

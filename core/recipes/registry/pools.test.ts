@@ -29,7 +29,7 @@ describe("picking", () => {
 
   test.each(["p2c", "weighted", "hash"] as const)("by %s distributes calls evenly over equal nodes", (strategy) => {
     const one = picker({ strategy });
-    const counts = count(10_000, (n) => one.pick(four, `key-${n}`));
+    const counts = count(10_000, (n) => one.pick(four, strategy === "hash" ? `key-${n}` : undefined));
     for (const { id } of four) expect(Math.abs(counts[id]! - 2_500)).toBeLessThan(250);
   });
 
@@ -98,7 +98,8 @@ describe("picking", () => {
   });
 
   test("without nodes returns nothing", () => {
-    for (const strategy of ["p2c", "weighted", "zone", "hash"] as const) expect(picker({ strategy }).pick([], "k")).toBeUndefined();
+    for (const options of [{}, { strategy: "weighted" }, { zone: "eu" }]) expect(picker(options).pick([])).toBeUndefined();
+    expect(picker({ strategy: "hash" }).pick([], "k")).toBeUndefined();
   });
 });
 

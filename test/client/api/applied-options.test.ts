@@ -1,15 +1,13 @@
 /** A value whose meaning is clear is applied, and any other is refused. unknown-options.test.ts has the names that a call does not know. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type FullClient, enqueue, setLogger } from "../../../client/all.ts";
+import { type FullClient, setLogger } from "../../../client/all.ts";
 import { callOf } from "../../../client/wire/calls.ts";
 import { operationStore } from "../../../client/operations/operation.ts";
-import { EMPTY } from "../../../core/bytes/bytes.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
 const NOW_MS = Date.parse("2030-01-31T08:00:00Z");
 const DUE = "2030-01-31T09:00:00Z";
-const HOUR_MS = 3_600_000;
 
 let store: TestStore;
 let q: FullClient;
@@ -33,11 +31,10 @@ async function hoursUntilDue(): Promise<number[]> {
 describe.each<[string, (options: object) => Promise<unknown>]>([
   ["queue.put", (options) => q.queue("a").put("", options)],
   ["txn.enqueue", async (options) => q.txn().enqueue(q.queue("a"), "", options).commit()],
-  ["enqueue", (options) => enqueue(q, "a", [EMPTY], options)],
 ])("%s", (_, add) => {
   test("delays a message by each form of a time", async () => {
     const times = [new Date(DUE), DUE, "2030-01-31T11:00:00.000+02:00", Date.parse(DUE), { toJSON: () => DUE }];
-    const all = [...times.map((at) => ({ at })), { atMs: Date.parse(DUE) }, { delay: "1h" }, { delayMs: HOUR_MS }];
+    const all = [...times.map((at) => ({ at })), { delay: "1h" }];
     for (const options of [...all, { at: null }, { at: "" }]) await store.run(add(options));
     expect([await hoursUntilDue(), (await store.run(q.queue("a").state())).visible, lines]).toEqual([all.map(() => 1), 2, []]);
   });
@@ -49,13 +46,6 @@ describe.each<[string, (options: object) => Promise<unknown>]>([
     }
     expect(await store.run(q.queue("a").state())).toMatchObject({ visible: 0, delayed: 0 });
   });
-});
-
-test("nack applies delayMs", async () => {
-  await store.run(q.queue("a").put(""));
-  const [message] = await store.run(q.queue("a").take());
-  await store.run(message!.nack({ delayMs: HOUR_MS } as object));
-  expect(await hoursUntilDue()).toEqual([1]);
 });
 
 test("an event cannot be delayed", async () => {
@@ -88,12 +78,9 @@ describe.each<[string, (options: object) => Promise<unknown>, (() => Promise<unk
   ["barrier", (options) => q.barrier("a").wait(options), () => q.barrier("a").close()],
   ["rendezvous", (options) => q.rendezvous("a", 9).enter(options), async () => {}],
 ])("%s", (_, wait, block = () => wait({})) => {
-  test("gives up after a timeout, unless that may mean seconds or no limit", async () => {
+  test("refuses the option timeout, instead of waiting forever", async () => {
     await store.run(block());
-    const ended: unknown[] = [];
-    for (const timeout of [5_000, "5s", 30, 0]) wait({ timeout }).catch(() => ended.push(timeout));
-    await store.advance(10_000);
-    expect(new Set(ended)).toEqual(new Set([5_000, "5s"]));
+    await expect(store.run((async () => wait({ timeout: "5s" }))())).rejects.toThrow(/no option "timeout": it takes \{ wait/);
   });
 });
 
@@ -114,12 +101,4 @@ test("a key or a zone selects the strategy of a pool, and an unknown strategy is
   }
   pool.close();
   await expect(store.run(q.pool("p").open({ strategy: "random" as never }))).rejects.toMatchObject({ details: { field: "strategy" } });
-});
-
-test("a limiter with an unknown onError works until it needs that", async () => {
-  const { q: own, network } = store.client();
-  const limiter = own.limiter("l", { limit: 9, per: "1m", onError: "open" as never });
-  expect([await store.run(limiter.take("s")), lines]).toMatchObject([{ ok: true }, [expect.stringContaining("onError must be")]]);
-  network.partition();
-  await expect(store.run(limiter.take("s"))).rejects.toMatchObject({ details: { field: "onError" } });
 });

@@ -1,5 +1,5 @@
 /** Counters, rate limits, barriers and rendezvous drop no option in silence. */
-import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, expect, test } from "vitest";
 import * as sdk from "../../../client/all.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
@@ -39,10 +39,7 @@ test.each<[string, object, (options: object) => unknown]>([
   ["rendezvous.enter", { timeout: 1 }, (options) => q.rendezvous("r", 1).enter(options)],
   ["rendezvous.join", { leave: true }, (options) => q.rendezvous("r", 1).join(options)],
   ["rendezvous.leave", { timeout: 1 }, async (options) => (await q.rendezvous("r", 1).enter()).leave(options)],
-])("%s warns that it ignores %o", async (name, options, call) => {
-  using warn = vi.spyOn(console, "warn").mockReturnValue();
+])("%s refuses %o", async (_, options, call) => {
   await store.run(call({}));
-  expect(warn).not.toHaveBeenCalled();
-  await store.run(call(options));
-  expect(warn.mock.calls).toEqual([[expect.stringMatching(`${name}.* ignores the option "${Object.keys(options)[0]}"`)]]);
+  await expect(store.run((async () => call(options))())).rejects.toMatchObject({ reason: "badField" });
 });

@@ -9,9 +9,9 @@ beforeEach(async () => void (store = await startTestStore({ allow: ["config:*:ma
 afterEach(() => store[Symbol.asyncDispose]());
 
 test.each<[object, string]>([
-  [{ every: "1h" }, "every: use everyMs"],
+  [{ every: "1h" }, 'no option "every": it takes { cron, tz, everyMs'],
   [{ everyMs: "1h" }, "everyMs: must be a number of milliseconds"],
-  [{ cron: "0 4 * * *", timezone: "Asia/Tokyo" }, "timezone: use tz"],
+  [{ cron: "0 4 * * *", timezone: "Asia/Tokyo" }, 'no option "timezone": it takes { cron, tz'],
   [{ cron: "0 0 30 2 *" }, "cron: no date matches"],
 ])("the schedule %j is refused with its cause", async (times, cause) => {
   const declared = putSchedule(store.client().q, "s", { queue: "q", body: "", catchUp: "one", ...times });

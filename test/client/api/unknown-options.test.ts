@@ -214,6 +214,7 @@ test.each<[RegExp, () => unknown]>([
   [/lock with a session has no option "ttl"/, async () => q.lock("a", { session: await q.session(), ttl: "1m" })],
   [/url and endpoints both name the store/, () => sdk.connect({ url: URL, endpoints: [URL] })],
   [/jurisdiction has no effect without binding/, () => sdk.connect({ url: URL, jurisdiction: "eu" })],
+  [/given a value of the type AbortSignal/, () => q.kv.put("a", "", AbortSignal.abort() as never)],
   [/per is missing/, () => q.limiter("a", { limit: 1 })],
   [/for has no effect without reserve/, () => q.limiter("a", { for: "1s" })],
   [/onError must be/, () => q.limiter("a", { onError: "open" as never })],

@@ -111,9 +111,8 @@ describe("Options", () => {
     ["lease", (options) => config.acknowledge("w1", 1, options)],
     ["quorum", (options) => config.acknowledge("w1", 1).then(() => config.whenRolledOut(1, options))],
     ["ttl", (options) => void middleware(q, "app", {}, options)],
-  ])("a call that ignores %s says so (%#)", async (name, call) => {
-    await store.run(call({ [name]: 1 } as never));
-    expect(warnings).toEqual([expect.stringContaining(`ignores the option "${name}"`)]);
+  ])("a call refuses %s, which it would not use (%#)", async (name, call) => {
+    await expect(store.run((async () => call({ [name]: 1 } as never))())).rejects.toThrow(`has no option "${name}"`);
   });
 });
 

@@ -121,11 +121,10 @@ describe("Guarantees", () => {
     expect(await together(20, () => sequence.next())).toEqual(numbersFrom(1, 20));
   });
 
-  test("reserved blocks do not overlap, even with shards", async () => {
-    using warn = vi.spyOn(console, "warn").mockReturnValue();
-    const blocks = await together(8, () => reserve(q, "c", 10, { shards: 4 }));
+  test("reserved blocks do not overlap", async () => {
+    const blocks = await together(8, () => reserve(q, "c", 10));
     expect(new Set(blocks.map(({ first }) => first)).size).toBe(8);
-    expect(warn.mock.calls).toEqual([[expect.stringContaining('reserve ignores the option "shards"')]]);
+    await expect(store.run((async () => reserve(q, "c", 10, { shards: 4 } as object))())).rejects.toThrow('no option "shards"');
   });
 });
 

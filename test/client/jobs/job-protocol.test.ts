@@ -54,13 +54,13 @@ test("sync names a deployment whose token the store refuses", async () => {
   expect(await sync(define())).toContain("QUORATE_TOKEN");
 });
 
-test("a time or a delay in place of the options is applied, and other text is refused", async () => {
+test("a time or a delay in place of the options is refused", async () => {
   const { store, jobs } = await setUp();
   const { q } = store.client();
   const due = new Date(q.host.wallMs!() + 3_600_000);
-  for (const time of [due, due.toISOString(), "1h"]) await store.run(jobs.mail.enqueue(1, time as never));
-  await expect(store.run(jobs.mail.enqueue(1, "soon" as never))).rejects.toMatchObject({ reason: "badField" });
-  expect(await store.run(q.queue(jobs.mail.queue).state())).toMatchObject({ delayed: 3, visible: 0, inFlight: 0 });
+  for (const time of [due, due.toISOString(), "1h"])
+    await expect(store.run(jobs.mail.enqueue(1, time as never))).rejects.toThrow("takes { delay, at,");
+  expect(await store.run(q.queue(jobs.mail.queue).state())).toMatchObject({ delayed: 0, visible: 0, inFlight: 0 });
 });
 
 test("a long run sends its headers and heartbeats first, and then its error with the cause", async () => {

@@ -33,8 +33,6 @@ export function sentenceTests(allow?: string[]): (name: string, body: (scene: Sc
         await Promise.all([earlier(), store.time.sleep(100).then(later)]);
       };
       await store.run(body({ store, q, network, other: store.client().q, warnings, http, overlap }));
-      // Tests pass unknown options under this name, so a warning about any other is false.
-      expect(warnings.filter((line) => /ignores the option "(?!unknown)/.test(line))).toEqual([]);
     });
 }
 

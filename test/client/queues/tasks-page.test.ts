@@ -50,12 +50,6 @@ test("wait limits whenChanged, which returns whether the task has changed", asyn
   await expect(task.whenChanged(revision, { wait: "1s" })).rejects.toMatchObject({ reason: "unreachable" });
 });
 
-test("unknown options and states are reported", async ({ q, warnings }) => {
-  await taskOf(q).report("w", { state: "working", unknown: 1 } as object, await q.session());
-  await taskOf(q).whenChanged(1, { unknown: 1 } as object);
-  expect(warnings).toHaveLength(3);
-});
-
 test("with ifRevision, the specification is replaced only if nobody else has changed it", async ({ q, other, http }) => {
   await taskOf(q).direct("a", 0);
   const { modRevision } = await taskOf(q).state();

@@ -51,13 +51,10 @@ test("wait is how long an HTTP request waits for an event", async ({ q, http, st
   expect((await response).status).toBe(200);
 });
 
-test("unknown options are reported", async ({ q, warnings }) => {
-  const unknown: object = { unknown: 1 };
+test("the acknowledgement of an event, and a retention, refuse unknown options", async ({ q }) => {
   await publishAll(q, "a");
-  await read(q, unknown);
-  await (await next(q.topic("t").subscribe({ ...MAIL, ...unknown }))).ack(unknown);
-  await q.topic("t").setRetention({ maxAgeMs: 60_000, maxCount: 1, ...unknown });
-  expect(warnings).toHaveLength(4);
+  const event = await next(q.topic("t").subscribe(MAIL));
+  await expect((async () => event.ack({ unknown: 1 } as object))()).rejects.toThrow('no option "unknown"');
   await expect(q.topic("t").setRetention({ maxAge: "7d" } as object)).rejects.toThrow("maxAgeMs");
 });
 

@@ -15,13 +15,19 @@ beforeEach(async () => {
 const STRATEGIES: PickOptions[] = [{}, { strategy: "weighted" }, { strategy: "hash" }, { strategy: "zone", zone: "eu" }];
 const join = (id: string, status: NodeStatus = {}, client = q): Promise<PoolMember> =>
   store.run(client.pool("web").join(id, { zone: "eu", ...status }, { ttl: "1h" }));
-const open = (options?: PickOptions): Promise<Pool> => store.run(q.pool("web").open(options));
+/** The pools with the strategy `hash`. The others refuse a key. */
+const hashing = new WeakSet<Pool>();
+async function open(options?: PickOptions): Promise<Pool> {
+  const pool = await store.run(q.pool("web").open(options));
+  if (options?.strategy === "hash") hashing.add(pool);
+  return pool;
+}
 const listed = async () => (await store.run(readPool(q, "web"))).nodes;
 
 /** Makes one call after another. @param failing IDs of the nodes whose calls fail @returns the IDs of the chosen nodes */
 function calls(pool: Pool, failing = "", count = 2_000): string[] {
   return Array.from({ length: count }, (_, n) => {
-    const picked = pool.pick(`key-${n}`)!;
+    const picked = pool.pick(hashing.has(pool) ? `key-${n}` : undefined)!;
     picked.done({ ok: !failing.includes(picked.node.id) });
     return picked.node.id;
   });
@@ -50,7 +56,9 @@ test("capacity and weight default to 1, inflight to 0, and cpu to none", async (
 
 test.each(STRATEGIES)("weight is its relative share of the calls, and with 0 it gets none: %j", async (options) => {
   for (const weight of [0, 1, 3]) await join(`w${weight}`, { weight });
-  const onServer = Promise.all(Array.from({ length: 400 }, (_, n) => q.pool("web").pick({ ...options, key: `key-${n}` })));
+  const onServer = Promise.all(
+    Array.from({ length: 400 }, (_, n) => q.pool("web").pick({ ...options, key: options.strategy === "hash" ? `key-${n}` : undefined })),
+  );
   for (const ids of [(await store.run(onServer)).map((node) => node!.id), calls(await open(options))]) {
     expect(ids).not.toContain("w0");
     expect(share(ids, "w1")).toBeCloseTo(0.25, 1);

@@ -15,29 +15,28 @@ const INFO = { address: "a.test" };
 const instances = () => store.run(q.services.list("api"));
 
 test.each<[string, () => unknown]>([
-  ['group.join ignores the option "session"', () => q.group("g").join({}, { session: {} } as never)],
+  ['group.join has no option "session"', () => q.group("g").join({}, { session: {} } as never)],
   [
-    'group.watch ignores the option "stable"',
+    'group.watch has no option "stable"',
     () =>
       q
         .group("g")
         .watch({ stable: 1 } as never)
         .next(),
   ],
-  ['group ignores the option "timeout"', () => q.group("g").whenEmpty({ timeout: 1 } as never)],
-  ['pool.join ignores the option "session"', () => q.pool("p").join("a", {}, { session: {} } as never)],
-  ['pool.open ignores the option "key"', () => q.pool("p").open({ key: "k" } as never)],
-  ["ignores the zone", () => q.pool("p").open({ strategy: "p2c", zone: "eu" })],
-  ["ignores the key", () => q.pool("p").pick({ strategy: "p2c", key: "k" })],
-  ['needs the option "zone"', () => q.pool("p").pick({ strategy: "zone" })],
-  ['services.register ignores the option "force"', () => q.services.register("api", "a", INFO, { force: true } as never)],
-  ['services.announce ignores the option "check"', () => q.services.announce("api", "a", INFO, { check: {} } as never)],
-  ['services.list ignores the option "tags"', () => q.services.list("api", { tags: [] } as never)],
-  ['services.pick ignores the option "strategy"', () => q.services.pick("api", { strategy: "p2c" } as never)],
-  ['services.fetch ignores the option "timeout"', () => void q.services.fetch("api", { timeout: 1 } as never)],
-])("warns: %s", async (warning, call) => {
-  await store.run(call());
-  expect(warnings).toEqual([expect.stringContaining(warning)]);
+  ['group has no option "timeout"', () => q.group("g").whenEmpty({ timeout: 1 } as never)],
+  ['pool.join has no option "session"', () => q.pool("p").join("a", {}, { session: {} } as never)],
+  ['pool.open has no option "key"', () => q.pool("p").open({ key: "k" } as never)],
+  ["zone has no effect", () => q.pool("p").open({ strategy: "p2c", zone: "eu" })],
+  ["key has no effect", () => q.pool("p").pick({ strategy: "p2c", key: "k" })],
+  ["needs the option zone", () => q.pool("p").pick({ strategy: "zone" })],
+  ['services.register has no option "force"', () => q.services.register("api", "a", INFO, { force: true } as never)],
+  ['services.announce has no option "check"', () => q.services.announce("api", "a", INFO, { check: {} } as never)],
+  ['services.list has no option "tags"', () => q.services.list("api", { tags: [] } as never)],
+  ['services.pick has no option "strategy"', () => q.services.pick("api", { strategy: "p2c" } as never)],
+  ['services.fetch has no option "timeout"', () => void q.services.fetch("api", { timeout: 1 } as never)],
+])("refuses an option: %s", async (message, call) => {
+  await expect(store.run((async () => call())())).rejects.toThrow(message);
 });
 
 test.each<[string, () => Promise<unknown>]>([

@@ -41,7 +41,7 @@ beforeEach(async () => {
     replaceResponse = undefined;
     return replace?.() ?? response;
   };
-  connect = (options) => connectAll({ url: "http://store.test", fetch, platform, ...options });
+  connect = (options) => connectAll({ endpoints: ["http://store.test"], fetch, platform, ...options });
   q = connect();
 });
 afterEach(() => store[Symbol.asyncDispose]());
