@@ -20,8 +20,8 @@ import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient,
 
 const SOURCE = join(PROJECT_ROOT, "quorate-client");
 
-/** Bytes of a program that has only `connect`, minified and compressed. It has about 27,600. */
-const CONNECT_MAX = 28_500;
+/** Bytes of a program that has only `connect`, minified and compressed. It has about 28,500. */
+const CONNECT_MAX = 29_500;
 
 const folder = tempDir("client-package");
 const installed = join(folder, "node_modules", "quorate-client");

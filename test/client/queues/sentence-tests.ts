@@ -1,5 +1,5 @@
 /** A store for each test of a page of the manual, in a namespace and with narrow grants. */
-import { expect, onTestFinished, test } from "vitest";
+import { onTestFinished, test } from "vitest";
 import { type FullClient, setLogger } from "../../../client/all.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
