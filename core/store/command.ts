@@ -368,6 +368,7 @@ interface Results {
   hashVerify: Done;
   alarm: AlarmResult;
   v2: V2Result;
+  raise: Done;
   rules: Done;
   namespaceChange: NamespaceResult;
   /** `refuse` returns the result of an earlier command of the session. */

@@ -2,6 +2,7 @@ import { readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { generateIdentity, identityToRecipient } from "age-encryption";
 import { beforeEach, expect, test } from "vitest";
+import type { StoreCommand } from "../../core/store/command.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
 import { putOf } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
@@ -71,6 +72,7 @@ class Members {
       memberId,
       store: this.state,
       status: () => ({ leaderId: this.leader }),
+      highestRevision: () => this.state.highestRevision(),
       readBarrier: () => undefined,
       snapshot: () => this.#snapshot(),
     };
@@ -290,7 +292,8 @@ test("the revision in a name, and the totals of a backup, include the namespaces
   const members = new Members();
   const { state } = members;
   state.apply({ kind: "rules", rules: 8, time: 0 }, { index: 1, term: 1 });
-  for (const index of [2, 3]) state.apply({ kind: "namespace", name: "a", command: putOf(`k${index}`, "v"), time: 0 }, { index, term: 1 });
+  for (const index of [2, 3])
+    state.apply({ kind: "namespace", name: "a", command: putOf(`k${index}`, "v") as StoreCommand, time: 0 }, { index, term: 1 });
   await members.running.get("1")!.tick();
   const [name] = readdirSync(dir);
   expect(parseName(name!)).toMatchObject({ revision: 3 });

@@ -91,7 +91,7 @@ export class RandomLog {
       ...["put", "put", "put", "put", "append", "delete", "txn", "txn", "txn", "txn", "v2", "v2", "v2", "v2", "v2", "v2"],
       ...["leaseGrant", "leaseGrant", "leaseRevoke", "leaseCheckpoint", "compact", "auth", "auth", "auth", "alarm", "alarm"],
       ...["hashMark", "hashVerify"],
-    ]) as Exclude<StoreCommand["kind"], "rules" | "request" | "namespaceChange">;
+    ]) as Exclude<StoreCommand["kind"], "raise" | "rules" | "request" | "namespaceChange">;
     switch (kind) {
       case "put":
         return { kind, ...this.#put() };
