@@ -12,6 +12,7 @@ import { parseConfig } from "../../runtime-node/config/config-file.ts";
 import { readSettings } from "../../runtime-node/config/config.ts";
 import { unknownVariables } from "../../runtime-node/config/unknown-variables.ts";
 import { CHART_SETTINGS_FILE, chartSettings } from "../../scripts/chart-settings.ts";
+import { checkPeerAccess } from "../../runtime-node/protected-mode.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { CHART, type Manifest, configValueIn, helm, hookIn, render, skipped, statefulSetIn } from "./chart.ts";
 import { imageEnvironment } from "./local-pods.ts";
@@ -67,7 +68,9 @@ function settingsIn(manifests: readonly Manifest[], { mayWarn = false } = {}) {
   if (!mayWarn) expect(file.warnings).toEqual([]);
   const expand = (flag: string): string => flag.replace(/\$\((\w+)\)/, (_, variable: string) => environment[variable]!);
   const flags = Object.fromEntries(args!.slice(1).map((flag) => expand(flag).slice(2).split("=") as [string, string]));
-  return readSettings(flags, environment, file);
+  const settings = readSettings(flags, environment, file);
+  checkPeerAccess(settings, environment);
+  return settings;
 }
 
 describe.skipIf(skipped("helm"))(`the Helm chart${skipped("helm")}`, () => {

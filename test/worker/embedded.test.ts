@@ -142,7 +142,7 @@ test.skipIf(workerd === undefined)(
   "a lease expires although the platform has dropped its alarm (skipped where workerd is not available)",
   async () => {
     const worker = await startMiniflare({ entry: join(import.meta.dirname, "forgetful-worker.ts"), vars: { OPEN: "true" } });
-    expect(await ask(worker, "/v1/kv/a?ttl=2", "PUT", {}, {})).toMatchObject({ status: 201 });
+    expect(await ask(worker, "/v1/kv/a?ttl=2s", "PUT", {}, {})).toMatchObject({ status: 201 });
     expect(await ask(worker, "/forget")).toMatchObject({ text: "forgotten" });
     const isGone = async () => (await ask(worker, "/v1/kv/a").catch(() => ({ status: 0 }))).status === 404;
     await untilTrue(isGone, { what: () => "the key is still there" });
