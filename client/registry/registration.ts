@@ -62,7 +62,7 @@ export class Registration {
   #leaving: Promise<void> | undefined;
   #value: Value;
   #session: Session;
-  /** Lease with which to continue after the session was lost. It stays the same until that has succeeded. */
+  /** Lease with which to continue after the previous one has ended. It stays the same until that has succeeded. */
   #nextLease: LeaseId | undefined;
   #entry: Registered["entry"];
   /** Serializes the writes of this registration. */
@@ -232,14 +232,14 @@ export class Registration {
     this.#unanswered.onValueChanged();
   }
 
-  /** Writes the value. Uses the current session, or a new one if that is lost. */
+  /** Writes the value. Uses the current lease, or a new one if the store no longer has that. */
   async #register(): Promise<void> {
     const { signal } = this.#stopWrites;
     signal.throwIfAborted();
     await this.#unanswered.cancelEarlierValues(signal);
     if (this.#session.over.aborted && this.#nextLease === undefined) await this.#resumeSession(signal);
-    const session = this.#session.over.aborted ? undefined : this.#session;
-    if (!session) this.#nextLease ??= randomLease(this.#context);
+    // After a slow response, the resumed session is over already. Its lease is still the one to use, and the write renews it.
+    const session = this.#nextLease === undefined ? this.#session : undefined;
     try {
       const registered = await this.#putEntry({ session, ttl: this.#ttl, id: this.#nextLease, former: this.#session.id, signal });
       this.#session = registered.session;
@@ -257,6 +257,7 @@ export class Registration {
       this.#session = await Session.resume(this.#context, this.#session.id, signal);
     } catch (error) {
       if (signal.aborted || !isReason(error, "sessionLost")) throw error;
+      this.#nextLease = randomLease(this.#context);
     }
   }
 

@@ -186,8 +186,9 @@ export async function deregister(
       txnOf([isAt("lease", oneKey(key), lease as Bytes)], [marker, deleteOp(oneKey(key))]),
       options,
     );
-    // Either an earlier attempt has removed the entry, or the lease belongs to something else.
-    if (!succeeded && !(await mayRevoke(context, lease, (own) => own === prefix + LEFT))) return;
+    // An earlier attempt has removed the entry, a later client has moved it to its own lease, or the lease belongs to something else.
+    const isUnused = succeeded || (await mayRevoke(context, lease, (own) => own === prefix + LEFT)) || (await mayRevoke(context, lease));
+    if (!isUnused) return;
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
   }

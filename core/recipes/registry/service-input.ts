@@ -47,6 +47,7 @@ export function withAddress(sent: SentService): ServiceInfo & Location {
     if (sent[field] !== undefined && sent[field] !== endpoint[field])
       throw errBadField(field, `${field}: must be left out, or be that of url`);
   }
-  const whole = check !== undefined && URL.canParse(check.url, url) ? { check: { ...check, url: new URL(check.url, url).href } } : {};
+  const base = new URL(url);
+  const whole = check !== undefined && URL.canParse(check.url, base) ? { check: { ...check, url: new URL(check.url, base).href } } : {};
   return { ...sent, ...endpoint, ...whole };
 }
