@@ -99,7 +99,7 @@ export class Cluster {
       return ok;
     });
     return Promise.any(requests).catch((error: unknown) => {
-      throw (error as AggregateError).errors[0];
+      throw (error as AggregateError).errors[0] as Error;
     });
   }
 
