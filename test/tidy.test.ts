@@ -117,7 +117,7 @@ describe("sources of the product", () => {
 
   // V8 makes a hidden class for each such object, which keeps whatever the getter refers to until a full collection.
   test("make objects with getters once, and not for each request", () => {
-    const once = ["core/api/v3/services/services.ts", "core/replica/replica.ts"]; // for a stream, a store
+    const once = ["core/api/v3/services/services.ts"]; // for a stream
     const found = product.flatMap(({ path, text }) => {
       const lines = text.split("\n");
       return lines.flatMap((line, at) => {
