@@ -1,4 +1,4 @@
-/** A member must keep understanding the facts in the fixture, because peers of release 0.10 report them during a rolling upgrade. */
+/** A member must keep understanding the facts in the fixture, because peers of earlier releases report them during a rolling upgrade. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { DEDUP_PREFIX } from "../../core/recipes/dedup.ts";
@@ -28,6 +28,13 @@ test("the directory on a full disk is named", () =>
   run(async (cluster) => {
     const summary = expect.stringContaining("The disk of m1 (/var/lib/quorate) is nearly full");
     expect(await read(cluster, "/v1/incident")).toMatchObject({ summary });
+  }));
+
+test("the report says that other machines are refused", () =>
+  run(async (cluster) => {
+    expect(await read(cluster, "/v1/incident")).toMatchObject({
+      members: expect.arrayContaining([expect.objectContaining({ exposure: "refused" })]),
+    });
   }));
 
 test("a user's idempotency key takes one record, since the peers read its owner", () => {
