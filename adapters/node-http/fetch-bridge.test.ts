@@ -36,10 +36,10 @@ describe.each([true, false])("fastPath: %s", (fastPath) => {
 
   test.each([true, false])("a handler gets the client's address and repeated headers (middleware: %s)", async (hasMiddleware) => {
     if (!hasMiddleware) fixture.middleware = undefined;
-    const client = fixture.open().send(get("/echo", "If-Match: a\r\nIf-Match: b\r\nAuthorization: c\r\nAuthorization: d\r\n"));
+    const client = fixture.open().send(get("/echo", "If-None-Match: a\r\nIf-None-Match: b\r\nAuthorization: c\r\nAuthorization: d\r\n"));
     await client.receive("GET  ");
     const request = fixture.seen[0]!;
-    expect([request.header("if-match"), request.header("authorization")]).toEqual(["a, b", "c"]);
+    expect([request.header("if-none-match"), request.header("authorization")]).toEqual(["a, b", "c"]);
     expect(request.source?.from).toBe(`127.0.0.1:${client.socket.localPort}`);
   });
 

@@ -88,10 +88,17 @@ const roundTrip = () => new Promise((resolve) => session.ping(resolve));
 test("a request arrives as it was sent, and gets the reply", async () => {
   handler = (request) => {
     const { method, path, query, body, source, certificateName } = request;
-    const seen = { method, path, query, body, source, certificateName, a: request.header("x-a"), tags: request.header("if-match") };
+    const seen = { method, path, query, body, source, certificateName, a: request.header("x-a"), type: request.header("content-type") };
     return { status: 201, headers: { "content-type": "text/plain", connection: "close" }, body: ascii(JSON.stringify(seen)) };
   };
-  const sent = { ":method": "PUT", ":path": "/whole/../a%20b?c=d", "x-a": "~", "if-match": '"1"', "x-request-id": "r1", origin: PAGE };
+  const sent = {
+    ":method": "PUT",
+    ":path": "/whole/../a%20b?c=d",
+    "x-a": "~",
+    "content-type": "text/csv",
+    "x-request-id": "r1",
+    origin: PAGE,
+  };
   const { headers, body } = await sendRequest(sent, "text");
   expect(headers).toMatchObject({
     ":status": 201,
@@ -109,7 +116,7 @@ test("a request arrives as it was sent, and gets the reply", async () => {
     source: { from: `127.0.0.1:${session.socket.localPort}`, request: "PUT /whole/../a%20b", requestId: "r1" },
     certificateName: "carol",
     a: "~",
-    tags: '"1"',
+    type: "text/csv",
   });
   expect([...table.find("PUT", "/whole/a")!.replies]).toEqual([[201, 1]]);
 });

@@ -56,7 +56,7 @@ describe("a token", () => {
 
   test("is invalid with another key or an unknown field", async () => {
     expect(await verifyToken(await mint(), () => undefined)).toBeNull();
-    expect(await verifyToken(await attenuate(await mint(), { only: "on Mondays" } as Restriction), keyOf)).toBeNull();
+    expect(await verifyToken(await mint({ only: "on Mondays" } as Restriction), keyOf)).toBeNull();
   });
 
   test.each([

@@ -18,6 +18,7 @@ const SEVERAL_ENTRIES = [
   // The permission of the caller is checked apart from the write, which keeps the author.
   "POST /v1/schedules/{name}/pause",
   "POST /v1/schedules/{name}/resume",
+  "POST /v1/schedules/{name}/run",
 ];
 const SEVERAL_WITH_ID = [
   "POST /v1/tokens/void",
