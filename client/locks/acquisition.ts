@@ -7,7 +7,7 @@
  */
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errHeld, isReason } from "../../core/errors.ts";
-import { cleanUp } from "../../core/recipes/clean-up.ts";
+import { CLEAN_UP, cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
 import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
@@ -109,7 +109,6 @@ async function waitFor<Held extends Hold>(
   signal?.throwIfAborted();
   const { lease, ttlSeconds } = leaseFor(context, options);
   const { prefix } = resource;
-  const leave = (): Promise<void> => releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined }, true);
   const { host } = context;
   const deadline = milliseconds(wait ?? 0, "wait") === 0 ? Infinity : untilMs;
   const checkMs = ttlSeconds * CHECK_MS;
@@ -147,7 +146,7 @@ async function waitFor<Held extends Hold>(
       const triesFirst = load.acquisitions <= TRIES_FIRST_MAX && operationStore(context)?.expectCall?.();
       const found = await untilGranted(context, store, resource, { untilMs, signal: over, triesFirst }, send, session, id !== undefined);
       if (staysQueued || !("position" in found)) return found;
-      await leave();
+      await releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined }, true);
       throw errHeld(resource.what);
     });
   let isLate = false;
@@ -161,11 +160,13 @@ async function waitFor<Held extends Hold>(
   try {
     return await (session ? undoIfFailed(context, { session, prefix, signal }, acquire, failed) : acquire());
   } catch (error) {
+    // Only for a lease that this call has generated. A release by name would keep it if its entry is already gone.
+    const revoke = (): Promise<void> => context.store.revoke(lease, CLEAN_UP);
     const cancel = session ? undefined : failed(error);
-    if (cancel) await undoUnrenewed(context, ttlSeconds, async () => (await cancel()) && leave());
+    if (cancel) await undoUnrenewed(context, ttlSeconds, async () => (await cancel()) && revoke());
     // The store has removed the entry, but revokes only a lease that the same request has granted.
     const hasSpareLease = requests > 1 && joining?.queue === false && (session ?? id) === undefined && isReason(error, "held");
-    if (hasSpareLease) await cleanUp(context, leave());
+    if (hasSpareLease) await cleanUp(context, revoke());
     throw isLate ? errHeld(resource.what) : error;
   } finally {
     load.acquisitions--;

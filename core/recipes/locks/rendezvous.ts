@@ -13,7 +13,7 @@ import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, RecipeContext } from "../client-port.ts";
 import { withPermit } from "../permits.ts";
 import { prefixOf } from "../names.ts";
-import { type RecipeRetryOptions, commit, readKeys, withRetries } from "../retry.ts";
+import { type RecipeRetryOptions, commit, readKeys } from "../retry.ts";
 import { createdAt, deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
 import { within } from "../scope.ts";
 import { type Session, checkLease } from "../session/session.ts";
@@ -94,7 +94,7 @@ export function leaveRendezvous(context: RecipeContext, name: string, ticket: Re
   return leaveRound(context, name, ticket, options, false);
 }
 
-/** @internal Like `leaveRendezvous`. @param revokes whether to revoke the lease when all parties have left */
+/** @internal Like `leaveRendezvous`. @param revokes whether to revoke the lease, unless it has other keys */
 export async function leaveRound(
   context: RecipeContext,
   name: string,
@@ -109,15 +109,15 @@ export async function leaveRound(
   const isLast = [isAt("create", { ...members, end: own }, 0), isAt("create", { ...members, key: successor(own) }, 0)];
   const leaving = deleteOp(oneKey(own));
   const leave = async (revocation: readonly Operation[]): Promise<boolean> => {
-    const leavingComplete: Operation = { op: "txn", ...txnOf(isLast, [deleteOp(oneKey(ready)), ...revocation]) };
+    const leavingComplete: Operation = { op: "txn", ...txnOf(isLast, [deleteOp(oneKey(ready))]) };
     // Without the mark, the round is not complete, or all parties have left it.
-    const result = await commit(context, txnOf([createdAt(ready, 0)], [leaving, ...revocation], [leaving, leavingComplete]));
+    const result = await commit(context, txnOf([createdAt(ready, 0)], [leaving, ...revocation], [leaving, leavingComplete, ...revocation]));
     return result.succeeded || (result.responses[1] as TxnResult).succeeded;
   };
+  // The lease ends with its key. A later request that continues the wait could not tell that it was a party's.
   const endsLease = revokes && (await mayRevoke(context, lease, (key) => key === own));
-  if (await commitAndRevoke(context, endsLease ? lease : undefined, leave, (isOver) => isOver)) return;
+  if (await commitAndRevoke(context, endsLease ? lease : undefined, leave)) return;
   await untilAllLeft(context, round, generation, options);
-  if (endsLease && (await mayRevoke(context, lease))) await withRetries(context, () => context.store.revoke(lease));
 }
 
 async function untilAllLeft(context: RecipeContext, round: Round, generation: number, { wait, signal }: WaitOptions): Promise<void> {

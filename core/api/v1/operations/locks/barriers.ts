@@ -166,7 +166,7 @@ const leave = operation("DELETE", "/v1/rendezvous/{name}/{ticket}", () => ({
   }),
   query: z.object({
     wait: waitParam,
-    keep: flagParam.describe("Keep the lease. Default: it is revoked when all have left, unless it has other keys."),
+    keep: flagParam.describe("Keep the lease. Default: it is revoked, unless it has other keys."),
   }),
   replies: {
     202: {

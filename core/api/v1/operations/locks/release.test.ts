@@ -67,3 +67,11 @@ test("closing a closed barrier keeps the caller's lease", async () => {
   expect((await send("PUT", `barriers/a?id=${LEASE}&ttl=5m`)).status).toBe(200);
   expect(await exists(`leases/${LEASE}`)).toBe(true);
 });
+
+test("a party that leaves a round before the others leaves no lease behind", async () => {
+  await send("POST", `rendezvous/a?parties=2&id=${LEASE}&ttl=5m`);
+  await send("POST", "rendezvous/a?parties=2&id=4712&ttl=5m");
+  const leave = async (lease: string): Promise<number> => (await send("DELETE", `rendezvous/a/1.${lease}`)).status;
+  expect([await leave(LEASE), await leave("4712"), await leave(LEASE)]).toEqual([202, 204, 204]);
+  expect([await exists(`leases/${LEASE}`), await exists("leases/4712")]).toEqual([false, false]);
+});
