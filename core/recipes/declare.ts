@@ -25,25 +25,39 @@ export async function declareSetting(context: RecipeContext, key: Bytes, value: 
   }
 }
 
+/** The result of `changeSetting`. */
+interface Changed<T> {
+  /** The stored object. */
+  readonly fields: T;
+  /** Revision of the key's last change. */
+  readonly revision: number;
+}
+
 /**
  * Changes a setting of several fields, without undoing what another client changes at the same time.
  * @param change returns the object to store, given the stored one. That is empty if the key is missing or holds something else
- * @returns that object, and the revision of the key's last change
  */
 export async function changeSetting<T extends object>(
   context: RecipeContext,
   key: Bytes,
   change: (stored: Partial<T>) => T,
-): Promise<{ readonly fields: T; readonly revision: number }> {
+): Promise<Changed<T>> {
   for (;;) {
     const [old] = (await readKeys(context, readOf(oneKey(key)))).kvs;
     const fields = change(((old && objectIn(old.value)) ?? {}) as Partial<T>);
     const value = utf8Encode(JSON.stringify(fields));
-    const isSame = old?.value === value;
-    const writes = isSame ? unchangedOps(context, key, old.modRevision) : [putOp(key, value), ...recordOps(context)];
+    const known = { fields, ...(old?.value === value && { revision: old.modRevision }) };
+    const write = "revision" in known ? writePermissionCheck(key) : putOp(key, value);
+    const writes = [write, ...recordOps(context, utf8Encode(JSON.stringify(known)))];
     const result = await commit(context, txnOf([modifiedAt(key, old?.modRevision ?? 0)], writes));
-    if (result.succeeded) return { fields, revision: isSame ? old.modRevision : result.revision };
+    if (result.succeeded) return { revision: result.revision, ...known };
   }
+}
+
+/** The result of `changeSetting`, according to the record of a request. undefined if a member of a release before 0.11 has recorded it. */
+export function changedIn<T>({ note, revision }: { readonly note: Bytes; readonly revision: number }): Changed<T> | undefined {
+  const known = objectIn(note);
+  return known && ({ revision, ...known } as Changed<T>);
 }
 
 /** Records a request that leaves a key as it is. This needs the same permissions and guard as a write, and succeeds in a full store. */

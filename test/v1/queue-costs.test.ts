@@ -149,6 +149,8 @@ test("a late copy of a request gets the first reply, and changes nothing", () =>
       prepare("/nack", { receipt: e }),
       prepare("", { maxLength: 50 }, "PUT"),
       prepare("", { maxLength: 60 }, "PUT"),
+      prepare("", { maxLength: 60 }, "PUT"),
+      prepare("", { maxDeliveries: 3 }, "PUT"),
       prepare("/condition", undefined, "DELETE"),
       prepare("/condition", { kind: "manual" }, "PUT"),
       prepare("/condition", { kind: "size", size: 1 }, "PUT"),
@@ -160,6 +162,23 @@ test("a late copy of a request gets the first reply, and changes nothing", () =>
     };
     const [first, revision] = [await repliesAt(0), await cluster.sync()];
     expect([await repliesAt(1), await cluster.sync()]).toEqual([first, revision]);
+  }));
+
+test("a late copy of a change of a topic's retention gets the first reply, and changes nothing", () =>
+  V1Cluster.run(async (cluster) => {
+    const bodies = [{ maxCount: 5 }, { maxAge: "1h" }, { maxAge: "1h" }, { maxCount: null }];
+    const all = bodies.map((body) => cluster.request("PUT", "/v1/topics/t/retention", body, newId()));
+    const repliesAt = async (member: number): Promise<unknown[]> => {
+      const replies: unknown[] = [];
+      for (const deliver of all) {
+        const reply = await deliver(member);
+        replies.push([reply.status, reply.headers.get("quorate-revision"), await reply.text()]);
+        await cluster.request("PUT", "/v1/kv/other", "1")(0);
+      }
+      return replies;
+    };
+    const [first, revision] = [await repliesAt(0), await cluster.sync()];
+    expect([await repliesAt(1), await cluster.sync()]).toEqual([first, revision + all.length]);
   }));
 
 test.each(["strict", "weighted"])("a take reads a few keys of a %s queue, and only the body that it delivers", (fair) =>

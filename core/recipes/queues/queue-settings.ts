@@ -34,7 +34,7 @@ export interface QueueChanges extends Partial<Omit<QueueSettings, "maxDeliveries
 }
 
 /** The default of `maxDeliveries` is not stored, because it depends on the target. */
-type StoredSettings = Omit<QueueSettings, "maxDeliveries"> & { maxDeliveries: number | undefined };
+export type StoredSettings = Omit<QueueSettings, "maxDeliveries"> & { maxDeliveries: number | undefined };
 
 /** Changes settings of a queue, and keeps the omitted ones. @returns all settings @throws QuorateError `badField` */
 export async function setQueue(context: RecipeContext, name: string, changes: QueueChanges): Promise<QueueSettings> {
@@ -50,13 +50,17 @@ export async function setQueue(context: RecipeContext, name: string, changes: Qu
     maxDeliveries: maxDeliveries === undefined ? stored.maxDeliveries : (maxDeliveries ?? undefined),
     fair: fair ?? stored.fair ?? SETTINGS.fair,
   }));
-  return { ...fields, maxDeliveries: fields.maxDeliveries ?? (await readSettings(context, name)).maxDeliveries };
+  return withDefaults(context, name, fields);
 }
 
-/** Reads the settings of a queue, with their defaults. */
-export async function readSettings(context: RecipeContext, name: string): Promise<QueueSettings> {
-  const found = await commit(context, txnOf([], [settingsOp(name), targetOp(name)]));
-  return settingsIn(foundAt(found, 0)[0], foundAt(found, 1)[0]);
+/** Fills in the defaults of the settings that are missing or null. */
+export async function withDefaults(
+  context: RecipeContext,
+  name: string,
+  { maxLength = null, maxDeliveries, fair = SETTINGS.fair }: QueueChanges | StoredSettings,
+): Promise<QueueSettings> {
+  const [target] = typeof maxDeliveries === "number" ? [] : foundAt(await commit(context, txnOf([], [targetOp(name)])), 0);
+  return { maxLength, maxDeliveries: maxDeliveries ?? settingsIn(undefined, target).maxDeliveries, fair };
 }
 
 /** The operation that reads the settings. */

@@ -1,7 +1,8 @@
 /** Operations for queues: see core/recipes/queues/queue.ts. */
 import * as z from "zod";
+import { changedIn } from "../../../../recipes/declare.ts";
 import { enqueue, idsAt } from "../../../../recipes/queues/queue.ts";
-import { readSettings, setQueue } from "../../../../recipes/queues/queue-settings.ts";
+import { type StoredSettings, setQueue, withDefaults } from "../../../../recipes/queues/queue-settings.ts";
 import { queueState } from "../../../../recipes/queues/queue-state.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { delayField } from "../../framework/fields.ts";
@@ -120,7 +121,8 @@ const configure = operation("PUT", PATH, () => ({
       ),
   }),
   replies: { 200: { description: "The current limits.", schema: settingsOut } },
-  replay: async ({ params: { name }, context }) => json(200, await readSettings(context, name)),
+  replay: async ({ params: { name }, body, context }, recorded) =>
+    json(200, await withDefaults(context, name, changedIn<StoredSettings>(recorded)?.fields ?? body)),
   handle: async ({ params: { name }, body, context }) => json(200, await setQueue(context, name, body)),
 }));
 

@@ -1,6 +1,7 @@
 /** Operations for topics and tasks: see core/recipes/queues/topic.ts and task.ts. */
 import * as z from "zod";
 import { ascii } from "../../../../bytes/bytes.ts";
+import { changedIn } from "../../../../recipes/declare.ts";
 import { Session, openSession } from "../../../../recipes/session/session.ts";
 import { putForSession } from "../../../../recipes/locks/acquisition.ts";
 import type { TxnRequest } from "../../../../store/command.ts";
@@ -172,7 +173,12 @@ const putRetention = operation("PUT", "/v1/topics/{name}/retention", () => ({
   replies: { 200: { description: "The new settings.", schema: retentionOut } },
   handle: async ({ params: { name }, body: { maxAge, ...others }, context }) =>
     retentionReply(await setRetention(context, name, { ...others, ...(maxAge !== undefined && { maxAgeMs: maxAge }) })),
-  replay: async ({ params: { name }, context, signal }) => retentionReply(await readRetention(context, name, { signal })),
+  replay: async ({ params: { name }, context, signal }, recorded) => {
+    const changed = changedIn<Retention>(recorded);
+    return retentionReply(
+      changed ? { retention: changed.fields, revision: changed.revision } : await readRetention(context, name, { signal }),
+    );
+  },
 }));
 
 function retentionReply({ retention, revision }: { readonly retention: Retention; readonly revision: number }): ApiReply {
