@@ -218,7 +218,11 @@ export const S2_MUTANTS: readonly Mutant[] = [
     id: "F3",
     what: "watchers are not told about a snapshot until the next entry",
     edits: [
-      { file: "core/replica/replica.ts", find: "this.#time.restored();\n    this.#notifying.run();", replace: "this.#time.restored();" },
+      {
+        file: "core/replica/replica.ts",
+        find: "this.#snapshots.restored(meta.size);\n    this.#notifying.run();",
+        replace: "this.#snapshots.restored(meta.size);",
+      },
       { file: "core/replica/replica.ts", find: "if (this.#notifying.pending === null) this.#notifying.run();", replace: "" },
     ],
   },

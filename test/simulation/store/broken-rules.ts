@@ -128,7 +128,7 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
     find: "refs = refsOf(log.entry(revision))",
     replace: "refs = refsOf(log.entry(Math.min(revision + 1, to)))",
   },
-  { says: "would never be freed", file: VERSIONS, find: "this.compactStep(Infinity)", replace: "this.compactStep(1)" },
+  { says: "would never be freed", file: VERSIONS, find: "this.#compactor.step(Infinity, ", replace: "this.#compactor.step(1, " },
   {
     says: "the history has a version of revision",
     file: "core/store/mvcc/frozen-versions.ts",
