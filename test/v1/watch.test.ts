@@ -68,6 +68,26 @@ describe("server-sent events", () => {
     for (const stream of streams) stream.close();
   });
 
+  // Python's `requests` decodes a text type without a charset as Latin-1, and then ends a line at the second byte of Å.
+  test.each([
+    ["short", "Åre, grüß, 東京, 😀"],
+    ["long", "Å😀".repeat(50_000)],
+  ])("give a %s text to a client that decodes them as Latin-1", async (name, value) => {
+    const key = `latin/${name}`;
+    const revision = await put(key, value);
+    const reply = await server.fetch(`${server.url}/v1/watch?key=${key}&after=${revision - 1}`, {
+      headers: { accept: "text/event-stream" },
+    });
+    let line: string | undefined;
+    let text = "";
+    for await (const chunk of reply.body!) {
+      text += Buffer.from(chunk).toString("latin1");
+      line = /^data: (.*"events".*)\n/m.exec(text)?.[1];
+      if (line !== undefined) break;
+    }
+    expect((JSON.parse(line!) as Change).events[0]!.kv?.value === value).toBe(true);
+  });
+
   test("report changes, and resume after Last-Event-ID without gaps or duplicates", async () => {
     const stream = await events("/v1/watch?prefix=sse/&prev");
     const open = await stream.next();

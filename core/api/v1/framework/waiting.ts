@@ -5,6 +5,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errInternal, errNoLeader, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
+import { asciiJson } from "../../../json/ascii-json.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../../http/exchange.ts";
 import { SinkWriter } from "../../http/sink-writer.ts";
 import { Listing, isLarge, jsonSteps } from "./long-json.ts";
@@ -19,7 +20,7 @@ const PING_ALIGNMENT_MS = 1_000;
 const PING = utf8Encode(": ping\n\n");
 /** Without an ETag, middleware that computes one would wait for the end of the stream. No cache sends it back, because of `no-store`. */
 export const STREAM_HEADERS = {
-  // Without a charset: common clients compare the type exactly, and the format is always UTF-8.
+  // Without a charset: common clients compare the type exactly. Python's `requests` then assumes Latin-1, so events are ASCII.
   "content-type": "text/event-stream",
   "cache-control": "no-store",
   "x-accel-buffering": "no",
@@ -153,7 +154,7 @@ async function send(
       if (isOver) return;
       isLast = next.done === true;
       isBusy = true;
-      await writer.write(utf8Encode(next.value));
+      await writer.write(next.value as Bytes);
     }
     isBusy = false;
     if (event.data instanceof Listing) event.data.drop(); // otherwise retained until the next event
@@ -169,7 +170,7 @@ async function send(
   const unsubscribe = services.member.onLeaderless?.(() => {
     const error = errNoLeader();
     hungUp.abort(error);
-    if (!isBusy && !writer.isClosed) sink.write(utf8Encode(`event: error\ndata: ${JSON.stringify(problemOf(error))}\n\n`));
+    if (!isBusy && !writer.isClosed) sink.write(asciiJson(`event: error\ndata: ${JSON.stringify(problemOf(error))}\n\n`));
     end();
   });
   try {
@@ -194,7 +195,7 @@ let latestShared: { readonly source: object | undefined; readonly id: number | u
 function encodeShared(event: ServerEvent): Bytes {
   const { source, id, data } = event;
   const isSame = latestShared !== undefined && latestShared.source === source && latestShared.id === id;
-  if (!isSame) latestShared = { source, id, bytes: utf8Encode(`${headOf(event)}${JSON.stringify(data)}\n\n`) };
+  if (!isSame) latestShared = { source, id, bytes: asciiJson(`${headOf(event)}${JSON.stringify(data)}\n\n`) };
   return latestShared!.bytes;
 }
 
@@ -204,12 +205,12 @@ const headOf = ({ event, id }: ServerEvent): string =>
   `${event === undefined ? "" : `event: ${event}\n`}${id === undefined ? "" : `id: ${id}\n`}data: `;
 
 /** Nearly always a single chunk. The last chunk is the return value. */
-function* formatEvent(event: ServerEvent): Generator<string, string, void> {
+function* formatEvent(event: ServerEvent): Generator<Bytes, Bytes, void> {
   let head = headOf(event);
   for (const chunks = jsonSteps(event.data); ; head = "") {
     const { done, value } = chunks.next();
-    if (done === true) return `${head}${value}\n\n`;
-    yield head + value;
+    if (done === true) return asciiJson(`${head}${value}\n\n`);
+    yield asciiJson(head + value);
   }
 }
 
