@@ -91,6 +91,7 @@ describe("quorate lock at a terminal", () => {
     try {
       await job.answer("begun", CTRL_C);
       expect([await job.ended, await holder("deploys")]).toEqual([0, null]);
+      expect(job.shown()).toContain("are left running");
     } finally {
       writeFileSync(asked, "");
     }

@@ -26,7 +26,12 @@ export async function untilStopped(job: Job, sent: ReadonlySet<NodeJS.Signals>):
   const wasInterrupted = !wasSentStop && (await job.wasInterrupted?.()) === true;
   // The key may have ended only one step of a script. What remains is then a daemon, but it may also be a server that is stopping.
   if (wasInterrupted && code === 0) {
-    if (job.pid !== undefined) await endsWithin(job.pid, GRACE_SECONDS * 1_000);
+    if (job.pid !== undefined && !(await endsWithin(job.pid, GRACE_SECONDS * 1_000))) {
+      printError(
+        `Warning: processes of the program still run ${GRACE_SECONDS} s after it has exited with 0, and are left running as daemons. ` +
+          "If they are a server that is stopping, it can overlap with the next holder: start it directly, or with exec.",
+      );
+    }
     return code;
   }
   if (!wasSentStop && !wasInterrupted) {
