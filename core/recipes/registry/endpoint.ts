@@ -60,7 +60,8 @@ function endpointOfUrl(text: string): Location | Uncallable {
   if (url.username !== "" || url.password !== "") return uncallable("url", "must not contain a user name or password");
   const scheme = url.protocol.slice(0, -1);
   const port = url.port === "" ? defaultPort(scheme) : Number(url.port);
-  return checked({ address: url.hostname.replace(/^\[|\]$/g, ""), port, scheme, url: url.href });
+  const endpoint = { address: url.hostname.replace(/^\[|\]$/g, ""), port, scheme, url: url.href };
+  return checked(endpoint, (part, why) => uncallable("url", `its ${part} ${why}`));
 }
 
 /** DNS has an internationalized name as Punycode. */
@@ -69,10 +70,10 @@ function inAscii(host: string): string {
   return isInternational ? new URL(`http://${host}`).hostname : host;
 }
 
-function checked(endpoint: Location): Location | Uncallable {
+function checked(endpoint: Location, refuse = uncallable): Location | Uncallable {
   const { address, port = 1 } = endpoint;
-  if (hostKind(address) === undefined) return uncallable("address", "must be a host name or IP address");
-  if (ALL_INTERFACES.test(address)) return uncallable("address", "is what a server listens on: use the address at which callers reach it");
-  if (!(port >= 1 && port <= 65_535)) return uncallable("port", "must be from 1 to 65535: use the port that the server has got");
+  if (hostKind(address) === undefined) return refuse("address", "must be a host name or IP address");
+  if (ALL_INTERFACES.test(address)) return refuse("address", "is what a server listens on: use the address at which callers reach it");
+  if (!(port >= 1 && port <= 65_535)) return refuse("port", "must be from 1 to 65535: use the port that the server has got");
   return endpoint;
 }

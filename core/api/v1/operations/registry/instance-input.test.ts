@@ -37,7 +37,8 @@ describe.each([
   test.each<[object, string]>([
     [{ address: "0.0.0.0", port: 80 }, "address: is what a server listens on"],
     [{ address: "0:0::0", port: 80 }, "address: is what a server listens on"],
-    [{ url: "http://0.0.0.0:8080" }, "address: is what a server listens on"],
+    [{ url: "http://0.0.0.0:8080" }, "url: its address is what a server listens on"],
+    [{ url: "http://api.test:0" }, "url: its port must be from 1 to 65535"],
     [{ address: "10.0.0.7 " }, "address: must be a host name or IP address"],
     [{ address: "10.0.0.07" }, "address: must be a host name or IP address"],
     [{ address: "/run/api.sock" }, "address: must be a host name or IP address"],
