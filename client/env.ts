@@ -5,7 +5,8 @@ import { isBuilding } from "./build-phase.ts";
 import { stopPrerendering } from "./prerendering.ts";
 import { CONNECT_OPTIONS, Client, type ConnectOptions, connect } from "./connect.ts";
 import { adviceForTests, testEnv } from "./test-env.ts";
-import { refuseUnknown } from "../core/recipes/unknown-options.ts";
+import type { Store } from "../core/recipes/client-port.ts";
+import { refuseUnknownUnlessContext } from "../core/recipes/unknown-options.ts";
 
 /** The variables that are read. */
 export interface Variables {
@@ -44,6 +45,9 @@ export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
   return clientFromEnv(Client, env, options);
 }
 
+/** The stores of the clients that `fromEnv` has created. A program may create one for each call, and means the same client. */
+export const storesFromEnv = /* @__PURE__ */ new WeakSet<Store>();
+
 /** Implements `fromEnv` for a class of clients. */
 export function clientFromEnv<C extends Client>(
   Class: new (store: Client["store"], host: Client["host"]) => C,
@@ -54,8 +58,11 @@ export function clientFromEnv<C extends Client>(
   // The method needs its context as `this`, and spreading does not copy it.
   const waitUntil = given.waitUntil && ((work: Promise<unknown>) => given.waitUntil!(work));
   let target = testEnv()?.target;
-  const open = (): Client =>
-    connect({ ...(target ? { retry: options.retry, ...target.connection } : connectionIn(env, options)), waitUntil });
+  const open = (): Client => {
+    const client = connect({ ...(target ? { retry: options.retry, ...target.connection } : connectionIn(env, options)), waitUntil });
+    storesFromEnv.add(client.store);
+    return client;
+  };
   let opened = open();
   // A client at the top of a module is older than the store of a test, and outlives it.
   const current = (): Client => {
@@ -73,7 +80,7 @@ export function clientFromEnv<C extends Client>(
 
 /** An object with `waitUntil` may be the context of an edge function, which has other members too. On Netlify, one is the request's `url`. */
 function optionsIn(given: ConnectOptions): ConnectOptions {
-  if (given.waitUntil === undefined) refuseUnknown("fromEnv", given, CONNECT_OPTIONS);
+  refuseUnknownUnlessContext("fromEnv", given, CONNECT_OPTIONS);
   const names = CONNECT_OPTIONS.filter((name) => given[name] !== undefined && (name !== "url" || typeof given.url === "string"));
   return Object.fromEntries(names.map((name) => [name, given[name]]));
 }

@@ -16,7 +16,7 @@ import { commit, readKeys } from "../core/recipes/retry.ts";
 import { CONNECT_OPTIONS, type Client, type ConnectOptions, connect } from "./connect.ts";
 import { unless } from "./wire/calls.ts";
 import { storeUrl } from "./transport/store-url.ts";
-import { refuseUnknown } from "../core/recipes/unknown-options.ts";
+import { refuseUnknown, refuseUnknownUnlessContext } from "../core/recipes/unknown-options.ts";
 
 const COUNT_KEY = /* @__PURE__ */ ascii("/quorate/shards/count");
 const COUNT_MAX = 10_000;
@@ -109,7 +109,7 @@ export function openShards<C extends Client>(options: ShardsOptions, open: (opti
     namespaces,
     async for(key, options = {}) {
       // The context of an edge function has other members too.
-      if (options.waitUntil === undefined) refuseUnknown("shards.for", options, ["signal", "waitUntil"]);
+      refuseUnknownUnlessContext("shards.for", options, ["signal", "waitUntil"]);
       return checkedClient(await shardOf(key, count), options);
     },
   };

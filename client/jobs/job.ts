@@ -11,7 +11,7 @@ import type { Txn } from "../keys/txn.ts";
 import { type Codec, type StandardSchema, json, text } from "../keys/values.ts";
 import { optionalMs } from "../../core/recipes/durations.ts";
 import type { PushedMessage } from "../push/verify-delivery.ts";
-import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
+import { refuseOtherValue, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** How a job is delivered. */
 export interface JobOptions extends Pick<Target, "concurrency" | "rate" | "backoff" | "maxAttempts"> {
@@ -171,6 +171,8 @@ export function job(
   if (!isScheduled && unused !== undefined)
     throw errBadField(unused, `${unused} has no effect without cron or every: remove it, or add a schedule`);
   if (isScheduled) checkTimes(schedule);
+  refuseOtherValue("catchUp", schedule.catchUp, ["none", "one", "all"]);
+  refuseOtherValue("overlap", schedule.overlap, ["allow", "skip"]);
   return {
     target: { timeout, concurrency, rate, backoff, maxAttempts: checkMaxAttempts(maxAttempts) },
     schedule: isScheduled ? schedule : undefined,

@@ -7,6 +7,8 @@ import type { RecipeContext, Store } from "../../core/recipes/client-port.ts";
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
 import { prefixOf } from "../../core/recipes/names.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
+import { storesFromEnv } from "../env.ts";
+import type { HttpStore } from "../transport/http-store.ts";
 
 /** A lock under which the current code was called. */
 interface OuterLock {
@@ -40,6 +42,13 @@ function outerLocks(): readonly OuterLock[] {
   return storage?.getStore()?.filter(({ hold }) => !hold.isReleased) ?? [];
 }
 
+/** A client from `connect` counts as another party, as when a test lets two of them compete. */
+function isSameClient(one: Store, other: Store): boolean {
+  if (!storesFromEnv.has(one) || !storesFromEnv.has(other)) return one === other;
+  const { origin } = other as HttpStore;
+  return (one as HttpStore).origin.every((part, index) => part === origin[index]);
+}
+
 /** Calls `work`, so that `refuseNested` knows of the hold in everything that it starts. */
 export function runUnderLock<T>({ store }: RecipeContext, hold: Hold, work: () => T): T {
   if (storage === undefined) storage = createStorage(globalThis as Globals);
@@ -51,7 +60,7 @@ export function refuseNested(context: RecipeContext, name: string, { wait, id }:
   if (wait !== undefined) return;
   // A call with the holder's own ID gets the same hold.
   const blocks = ({ store, hold }: OuterLock): boolean =>
-    store === context.store && hold.lease !== id && hold.key.startsWith(prefixOf("locks", name));
+    isSameClient(store, context.store) && hold.lease !== id && hold.key.startsWith(prefixOf("locks", name));
   if (!outerLocks().some(blocks)) return;
   throw errConflict(
     `the lock ${JSON.stringify(name)} is held by the function that has made this call, so it would wait forever. ` +

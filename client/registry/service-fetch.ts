@@ -9,6 +9,7 @@ import { Delivery, type DeliveryOptions, type Outcome, discard } from "./balance
 import { type Targets, targetsOf } from "./balancer/targets.ts";
 import type { GatewayOptions } from "./gateway/headers.ts";
 import { failureResponse, isImpossibleUpgrade, webSocketRefusal } from "./gateway/responses.ts";
+import { nameService } from "./service-header.ts";
 import { type PreparedRequest, type SendOptions, prepareRequest } from "./service-request.ts";
 import { senderOf } from "./service-send.ts";
 import type { Freshness } from "./service-cache.ts";
@@ -136,6 +137,7 @@ export function serviceFetch(
     const request = await prepareRequest(input, given, sending);
     const { signal, upload } = request;
     if (gateway && isImpossibleUpgrade(request.init.headers)) return webSocketRefusal();
+    nameService(request.init.headers, name);
     try {
       return await deliver(request);
     } catch (error) {

@@ -25,6 +25,28 @@ export function refuseUnknown<Options extends object>(
 }
 
 /**
+ * Like `refuseUnknown`, for options that can also be the context of an edge function. Its other members include objects or methods, which
+ * tells it from options that have `waitUntil` beside a misspelt name.
+ */
+export function refuseUnknownUnlessContext<Options extends { readonly waitUntil?: unknown }>(
+  call: string,
+  options: Options,
+  known: readonly NoInfer<keyof Options & string>[],
+): void {
+  const isOfPlatform = ([name, value]: [string, unknown]): boolean => value === Object(value) && !known.includes(name as never);
+  const isContext = options.waitUntil !== undefined && (!isPlain(options) || Object.entries(options).some(isOfPlatform));
+  if (!isContext) refuseUnknown(call, options, known);
+}
+
+/** For an option that selects one of several texts. @throws QuorateError `badField` */
+export function refuseOtherValue(field: string, value: unknown, allowed: readonly string[]): void {
+  if (value === undefined || allowed.includes(value as string)) return;
+  const quoted = allowed.map((one) => `"${one}"`);
+  const given = typeof value === "string" ? JSON.stringify(value) : `of the type ${typeof value}`;
+  throw errBadField(field, `${field} must be ${quoted.slice(0, -1).join(", ")} or ${quoted.at(-1)}; it is ${given}`);
+}
+
+/**
  * For a call that has no options. Other values are left alone, because a method may serve as a callback, as in `names.map(q.schedules.get)`.
  * @param given the arguments in whose place a program without type checks may pass options
  * @throws QuorateError `badField`
@@ -34,11 +56,12 @@ export function refuseOptions(call: string, ...given: unknown[]): void {
 }
 
 /** Applies `refuseOptions` to the arguments that follow the parameters of an arrow function, which has no `arguments`. */
-export function withoutOptions<Args extends unknown[], T>(call: string, run: (...args: Args) => Promise<T>): (...args: Args) => Promise<T> {
-  return async (...args) => {
+export function withoutOptions<Run extends (...args: never[]) => Promise<unknown>>(call: string, run: Run): Run {
+  const checked = async (...args: never[]): Promise<unknown> => {
     refuseOptions(call, ...args.slice(run.length));
     return run(...args);
   };
+  return checked as Run; // a type of its own would reach editors and the manual as `(...args: [])`
 }
 
 /** The test holds for objects of another realm too, such as those of a test runner's sandbox. */

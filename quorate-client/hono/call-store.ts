@@ -8,6 +8,7 @@ import { timeoutOption } from "../../core/recipes/durations.ts";
 import { responseTimer } from "../../core/recipes/response-timer.ts";
 import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
 import { openScope, unlessAborted, within } from "../../core/recipes/scope.ts";
+import { refuseOtherValue } from "../../core/recipes/unknown-options.ts";
 
 /** A client, or a function that returns the one for a request, such as `fromContext`. */
 export type ClientOf = Client | ((c: Context) => Client);
@@ -30,6 +31,12 @@ export interface ReachOptions {
 
 /** The names in `ReachOptions`. */
 export const REACH_OPTIONS = ["onError", "timeout", "patience"] as const;
+
+/** Call it when middleware is created, so that a mistake does not wait for a request or an outage. @throws QuorateError `badField` */
+export function checkReachOptions(options: ReachOptions): void {
+  refuseOtherValue("onError", options.onError, ["allow", "deny"]);
+  storeTimeoutMs(options);
+}
 
 /** The shared client, on hosts with a process-wide environment. */
 let processClient: FullClient | undefined;

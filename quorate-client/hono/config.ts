@@ -19,6 +19,7 @@ import {
   type ClientSource,
   type ReachOptions,
   REACH_OPTIONS,
+  checkReachOptions,
   clientFor,
   errStoreUnavailable,
   httpError,
@@ -87,6 +88,7 @@ export function config(
   options: ConfigOptions = {},
 ): MiddlewareHandler<{ Variables: { config: object; configStale?: boolean } }> {
   refuseUnknown("the config middleware", options, [...REACH_OPTIONS, "maxAge", "onInvalid"]);
+  checkReachOptions(options);
   const { maxAge = "5s", onError = "deny", onInvalid } = options;
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   const allowsDefaults = onError === "allow";

@@ -7,7 +7,16 @@ import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";
-import { type ClientSource, type ReachOptions, REACH_OPTIONS, clientFor, storeTimeoutMs, callStore, httpError } from "./call-store.ts";
+import {
+  type ClientSource,
+  type ReachOptions,
+  REACH_OPTIONS,
+  checkReachOptions,
+  clientFor,
+  storeTimeoutMs,
+  callStore,
+  httpError,
+} from "./call-store.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
@@ -43,6 +52,7 @@ export function exclusive(
   options: ExclusiveOptions = {},
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }> {
   refuseUnknown("exclusive", options, [...REACH_OPTIONS, "wait", "ttl"]);
+  checkReachOptions(options);
   const waitMs = milliseconds(options.wait ?? "10s", "wait");
   return async (c, next) => {
     const q = await clientFor(client, c);

@@ -97,6 +97,36 @@ describe("idempotent", () => {
     expect([(await payAt(second, headers)).status, runs]).toEqual([status, 1]);
   });
 
+  describe("behind services.fetch", () => {
+    let app: App;
+    beforeEach(() => void (app = appWith()));
+
+    /** The platform of the instance reports the host that it was called at. */
+    const payAt = async (service: string, host: string): Promise<number> => {
+      const { q } = store.client();
+      await store.run(q.services.announce(service, "production", { url: `https://${host}` }));
+      await store.advance(5_000);
+      const call = q.services.fetch(service, {
+        fetch: (url, { method, headers }) =>
+          app.request(url, { method: method!, headers: [...new Headers(headers), ["x-forwarded-host", host]] }),
+      });
+      return (await store.run(call("/", { method: "POST", headers: { "idempotency-key": "k" } }))).status;
+    };
+
+    test("replays at an instance with another host name, but not at another service", async () => {
+      const statuses = [await payAt("café", "v1.shop.test"), await payAt("café", "v2.shop.test"), await payAt("bar", "v2.shop.test")];
+      expect([statuses, runs]).toEqual([[201, 201, 422], 1]);
+    });
+
+    test("compares the hosts that a gateway forwards, whatever service its caller names", async () => {
+      await store.run(client.q.services.announce("shop", "production", { url: "https://v1.shop.test" }));
+      const gateway = client.q.services.fetch("shop", { gateway: true, fetch: (url, init) => app.request(url, init) });
+      const init = { method: "POST", headers: { "idempotency-key": "k", "quorate-service": "shop" } };
+      await store.run(gateway("https://a.shop.test/", init));
+      expect((await store.run(gateway("https://b.shop.test/", init))).status).toBe(422);
+    });
+  });
+
   test("replays a record of an earlier release, which has no host", async () => {
     const response = { status: 201, headers: [["set-cookie", "session=ada"]], body: btoa("paid") };
     const record = { by: "1.2.3", request: await digest(["POST", "/"]), response };

@@ -6,6 +6,7 @@
  */
 import type { Context, MiddlewareHandler } from "hono";
 import type { Duration } from "../../client/client.ts";
+import { SERVICE_HEADER } from "../../client/registry/service-header.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errBadField } from "../../core/errors.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
@@ -19,6 +20,7 @@ import {
   type ReachOptions,
   REACH_OPTIONS,
   atMost,
+  checkReachOptions,
   clientFor,
   storeTimeoutMs,
   callStore,
@@ -87,6 +89,7 @@ const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
 export function idempotent(client: ClientSource, options: IdempotentOptions): MiddlewareHandler {
   refuseUnknown("idempotent", options, OPTIONS);
   if (typeof options?.owner !== "function") throw errBadField("owner", OWNER_MISSING);
+  checkReachOptions(options);
   const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
   const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");
   // `sharedLeaseFor` would keep the responses of a day for up to three.
@@ -141,8 +144,10 @@ function namesUser(json: unknown): boolean {
   return typeof json === "number" || (parts.length > 0 && parts.every(namesUser));
 }
 
-/** The host name that the caller has asked for. An address or a port only selects an instance, and a retry may reach another one. */
+/** The service or host name that the caller has asked for. An address or a port only selects an instance, and a retry may reach another one. */
 function siteOf({ req }: Context): string | undefined {
+  const service = req.header(SERVICE_HEADER);
+  if (service !== undefined) return `service ${service}`; // no host has this name, so the header cannot stand in for one
   const host = req.header("x-forwarded-host")?.split(",")[0] ?? new URL(req.url).host;
   const name = host.trim().toLowerCase().replace(/:\d+$/, "");
   return MACHINE_ADDRESS.test(name) ? undefined : name;

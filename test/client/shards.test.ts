@@ -140,14 +140,14 @@ describe("over a URL", () => {
 
   test("background work goes to the context of the call", async () => {
     const context = {
-      works: 0,
-      waitUntil() {
-        this.works++;
+      works: [] as unknown[],
+      waitUntil(work: unknown) {
+        this.works.push(work);
       },
     };
     const { shards } = deployment({ name: "edge", count: 1 });
     for (const q of [await shards.for("a", context), await shards.for("a")]) q.host.background(Promise.resolve());
-    expect(context.works).toBe(1);
+    expect(context.works).toHaveLength(1);
   });
 });
 

@@ -76,6 +76,12 @@ test.each(["if-match", "quorate-ack"] as const)("no read accepts %s", async (hea
   expect(await accepting(header, false)).toEqual({});
 });
 
+test("a read with If-Match is not told how to write", () =>
+  V1Cluster.run(async (cluster) => {
+    const reply = await cluster.request("GET", "/v1/kv/a", undefined, { "if-match": '"7"' })(0);
+    expect(await reply.json()).toMatchObject({ status: 400, detail: "if-match: is not supported for reads; remove the header" });
+  }));
+
 test("every read accepts If-None-Match, which caches add", async () => {
   expect(Object.keys(await accepting("if-none-match", false))).toHaveLength(OPERATIONS.filter(({ method }) => method === "GET").length);
 });

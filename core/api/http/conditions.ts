@@ -21,8 +21,10 @@ export function unappliedCondition(
   request: Pick<ApiRequest, "method" | "path" | "header">,
   route: Pick<Route, "appliesCondition"> = {},
 ): QuorateError | undefined {
-  for (const name of request.method === "GET" || request.method === "HEAD" ? OF_READS : OF_WRITES) {
+  const isRead = request.method === "GET" || request.method === "HEAD";
+  for (const name of isRead ? OF_READS : OF_WRITES) {
     if (request.header(name) === undefined || route.appliesCondition?.(name, request) === true) continue;
+    if (isRead) return errBadField(name, `${name}: is not supported for reads; remove the header`);
     return errBadField(name, `${name}: is not supported for this request; remove the header, or, ${ALTERNATIVES[name]}`);
   }
   return undefined;

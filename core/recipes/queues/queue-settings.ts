@@ -7,7 +7,7 @@ import { queueKey, settingsKey } from "./queue-keys.ts";
 import { foundAt, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
 import { objectIn } from "../stored.ts";
-import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
+import { refuseOptions, refuseOtherValue, refuseUnknown } from "../unknown-options.ts";
 
 const DELIVERIES_MAX = 10;
 /** For how long a push target retries a message by default. */
@@ -41,6 +41,7 @@ export async function setQueue(context: RecipeContext, name: string, changes: Qu
   refuseUnknown("queue.configure", changes, ["maxLength", "maxDeliveries", "fair"]);
   refuseOptions("setQueue", arguments[3]);
   const { maxLength, maxDeliveries, fair } = changes;
+  refuseOtherValue("fair", fair, ["strict", "weighted"]);
   for (const [field, value] of Object.entries({ maxLength, maxDeliveries })) {
     if (value !== undefined && value !== null && !(Number.isSafeInteger(value) && value >= 1))
       throw errBadField(field, `${field}: must be above 0`);

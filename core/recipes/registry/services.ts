@@ -27,7 +27,7 @@ import {
 } from "./registry.ts";
 import { type ServiceCheck, type Verdict, statusWith, checkSettingsOf } from "./service-check.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
-import { refuseUnknown } from "../unknown-options.ts";
+import { refuseOtherValue, refuseUnknown } from "../unknown-options.ts";
 import { FILTER_OPTIONS, FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";
 import { urlInAddress } from "./address-url.ts";
 import { endpointOf } from "./endpoint.ts";
@@ -171,6 +171,7 @@ export async function listServices(
 ): Promise<ServiceList> {
   refuseUnknown("services.list", filter, [...FILTER_OPTIONS, "signal"]);
   refuseUnknown("services.list", options, READ_OPTIONS);
+  refuseOtherValue("status", filter.status, STATUSES);
   const registry = await readRegistry(context, servicePrefix(name), { ...options, signal: options.signal ?? filter.signal });
   return inSlices(context.host, registry.entries.size, serviceListOf(context.host, name, registry, filter));
 }
@@ -270,6 +271,7 @@ export async function* watchServices(
 ): AsyncGenerator<ServiceStep, void, void> {
   refuseUnknown("services.watch", filter, [...FILTER_OPTIONS, ...FOLLOW_OPTIONS]);
   refuseUnknown("services.watch", options, FOLLOW_OPTIONS);
+  refuseOtherValue("status", filter.status, STATUSES);
   const { host } = context;
   const list = new WatchedList((entry) => chosen(filter, instanceOrWarning(host, name, entry)));
   const { signal, after, onFollowing } = filter;

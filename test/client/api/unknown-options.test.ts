@@ -212,6 +212,8 @@ test.each<[string, () => unknown]>([
 
 test.each<[RegExp, () => unknown]>([
   [/lock with a session has no option "ttl"/, async () => q.lock("a", { session: await q.session(), ttl: "1m" })],
+  [/connect takes one argument/, () => (sdk.connect as Callable)(URL, { token: "a" })],
+  [/connect takes one argument/, () => (sdk.connectAll as Callable)(URL, { token: "a" })],
   [/url and endpoints both name the store/, () => sdk.connect({ url: URL, endpoints: [URL] })],
   [/jurisdiction has no effect without binding/, () => sdk.connect({ url: URL, jurisdiction: "eu" })],
   [/given a value of the type AbortSignal/, () => q.kv.put("a", "", AbortSignal.abort() as never)],
@@ -224,6 +226,22 @@ test.each<[RegExp, () => unknown]>([
   [/overlap has no effect without cron or every/, () => sdk.job({ overlap: "skip" }, String)],
   [/state must be running, done or failed/, async () => q.task("a", sdk.text).report("b", { state: "ok" } as never, await q.session())],
   [/has no option "ifrevision": write "ifRevision"/, () => q.kv.put("a", "", { ifrevision: 0 } as never)],
+  [/fromEnv has no option "namespce"/, () => sdk.fromEnv({ QUORATE_URL: URL }, { waitUntil: String, namespce: "a" } as never)],
+  [
+    /for has no option "ttl"/,
+    () =>
+      sdk
+        .connectShards({ url: URL, name: "a", count: 1, fetch: () => expect.unreachable() })
+        .for("a", { waitUntil: String, ttl: 1 } as never),
+  ],
+  [/onError must be "allow" or "deny"; it is "alow"/, () => hono.config(q, "a", {}, { onError: "alow" as never })],
+  [/onError must be "allow" or "deny"/, () => hono.exclusive(q, "a", { onError: String as never })],
+  [/timeout needs a unit/, () => hono.idempotent(q, { owner: String, timeout: 2 as never })],
+  [/fair must be "strict" or "weighted"/, () => q.queue("a").configure({ fair: "weigthed" as never })],
+  [/status must be "passing", /, () => q.services.list("a", { status: "healthy" as never })],
+  [/status must be "passing", /, () => q.services.watch("a", { status: "healthy" as never }).next()],
+  [/catchUp must be "none", "one" or "all"/, () => sdk.job({ every: "1h", catchUp: "never" as never }, String)],
+  [/overlap must be "allow" or "skip"/, () => sdk.job({ every: "1h", overlap: false as never }, String)],
 ])("an option that would have no effect is refused: %s", async (message, call) => {
   await expect(store.run((async () => call())())).rejects.toThrow(message);
 });
@@ -236,6 +254,8 @@ test("an option that is undefined is absent", async () => {
 test("objects of a platform may have other members", async () => {
   const netlifyContext = { waitUntil: () => {}, url: new globalThis.URL("https://app.test"), geo: {} };
   sdk.fromEnv({ QUORATE_URL: URL }, netlifyContext as never);
+  sdk.fromEnv({ QUORATE_URL: URL }, { waitUntil: () => {}, passThroughOnException: () => {}, functionPath: "/" } as never);
+  sdk.fromEnv({ QUORATE_URL: URL }, Object.assign(Object.create({ waitUntil: () => {} }), { sourcePage: "/" }));
   await store.run(q.kv.put("a", "1", new Request(URL)));
 });
 
