@@ -2,7 +2,7 @@
  * The entry `quorate/client/all`: a client with every recipe as a method, so a bundle includes all of them. For a smaller bundle, use the
  * tree-shakeable functions of `quorate/client`.
  */
-import { type ConnectOptions, connect as connectBasic } from "./connect.ts";
+import { type ConnectOptions, connect as connectBasic, refuseSecondArgument } from "./connect.ts";
 import { type Variables, clientFromEnv } from "./env.ts";
 import { FullClient } from "./full-client.ts";
 import type { JobDefinition } from "./jobs/job.ts";
@@ -24,6 +24,7 @@ export type { Task } from "./queues/task.ts";
  * @throws QuorateError `badField` if an address is invalid
  */
 export function connect(options: ConnectOptions | string): FullClient {
+  refuseSecondArgument(arguments[1]);
   const { store, host } = connectBasic(options);
   return new FullClient(store, host);
 }
@@ -48,6 +49,7 @@ export function fromEnv(env?: Variables, options?: ConnectOptions): FullClient {
 
 /** Another name for the `connect` of this entry. */
 export function connectAll(options: ConnectOptions | string): FullClient {
+  refuseSecondArgument(arguments[1]);
   return connect(options);
 }
 

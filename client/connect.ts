@@ -87,11 +87,17 @@ export class Client implements RecipeContext {
 
 /** Creates a client from a URL or options. @throws QuorateError `badField` if an address is invalid */
 export function connect(options: ConnectOptions | string): Client {
+  refuseSecondArgument(arguments[1]);
   // JavaScript callers may pass an unset variable. It is rejected like an empty URL.
   const given = typeof options === "string" ? { url: options } : ((options as ConnectOptions | undefined) ?? {});
   checkOptions(given);
   const { store, host } = openStore(given);
   return new Client(store, host);
+}
+
+/** @internal Many clients take options after the URL. A number is the index that `map` passes. @throws QuorateError `badField` */
+export function refuseSecondArgument(given: unknown): void {
+  if (given !== undefined && typeof given !== "number") throw errBadField("options", "connect takes one argument: write { url, token }");
 }
 
 /** The names of `ConnectOptions`. */
