@@ -21,7 +21,8 @@ export function mustLeave({ error, lease, requests, isHeldBySession }: FailedAcq
   // The wait has timed out, and the entry is already removed.
   if (isReason(error, "held")) return false;
   // Any request that has arrived may have granted the lease. Retries for one that has not would only keep the process from exiting.
-  if (lease === "generated") return requests > 1 || isUnknown(error) || !isReason(error, "unreachable");
+  // A store without the operation, such as etcd, has granted none either.
+  if (lease === "generated") return requests > 1 || isUnknown(error) || !(isReason(error, "unreachable") || isReason(error, "unsupported"));
   // A retry with the same ID finds the entry.
   if (lease === "id") return false;
   // The entry belongs to an earlier call.
