@@ -79,6 +79,8 @@ describe.skipIf(!hasOpenssl())("over TLS with certificates on both sides", () =>
     expect(await quorate("put", "a", "3", ...token)).toMatchObject({ code: 1, stderr: expect.stringContaining("permission denied") });
     expect(await quorate("token", "revoke", stdout.trim(), ...root)).toMatchObject({ code: 0, stdout: "Token revoked\n" });
     expect(await quorate("get", "a", ...token)).toMatchObject({ code: 1, stderr: expect.stringContaining("invalid auth token") });
+    const unchecked = await quorate("token", "revoke", "3f9c2a7be1d04c55-tp1vcy", ...root);
+    expect(unchecked).toMatchObject({ code: 0, stdout: "ID revoked\n", stderr: expect.stringContaining("no check digits") });
     expect(await quorate("token", "revoke", ...root)).toMatchObject({ code: 128, stderr: expect.stringContaining("--all") });
     expect(await quorate("token", "revoke", "--all", ...root)).toMatchObject({ code: 0, stdout: "All tokens revoked\n" });
     expect(await quorate("auth", "disable", ...root)).toMatchObject({ code: 0 });

@@ -23,10 +23,13 @@ export function tokenId(random: string, expSeconds: number, generation: number):
 /** Returns the generation in the ID of a token. See token-generations.ts. */
 export const parseGeneration = (id: string): number => Number(ID.exec(id)?.[2] ?? 0);
 
+/** Whether an ID has the form of releases before 0.11, in which a typing error cannot be detected. */
+export const lacksCheckDigits = (id: string): boolean => WITHOUT_CHECK.test(id);
+
 /** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if no token can have this ID */
 export function expiryIn(id: string): number {
   const [, exp] = ID.exec(id) ?? [];
-  if (exp !== undefined && (WITHOUT_CHECK.test(id) || remainderOf(id) === 0)) return Number.parseInt(exp, 36);
+  if (exp !== undefined && (lacksCheckDigits(id) || remainderOf(id) === 0)) return Number.parseInt(exp, 36);
   throw errBadField("id", "id: no token has this ID, so nothing was revoked: check it for a typing error, or send the whole token");
 }
 

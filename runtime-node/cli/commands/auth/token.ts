@@ -1,5 +1,6 @@
 /** `quorate token`: creates, narrows and revokes scoped tokens, which allow less than their user may do. */
 import type { Command } from "commander";
+import { lacksCheckDigits } from "../../../../core/api/auth/token-id.ts";
 import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { revocationOf, throwUnlessEnded } from "../../../../client/tokens/tokens.ts";
 import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
@@ -9,6 +10,7 @@ import { durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
 import { Cluster } from "../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
+import { printError } from "../../../visible-text.ts";
 import { warnOfStoppedJobs } from "./stopped-jobs.ts";
 
 interface TokenFlags {
@@ -83,7 +85,9 @@ those that refuse it. With the endpoint of a namespace, it covers only that one.
       if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));
       else if (isScopedToken(token)) await revokeAtIssuer(cluster, token);
       else await revokeEverywhere(cluster, (store) => store.v1("POST", REVOKE, { id: token }));
-      print.write(all ? "All tokens revoked\n" : "Token revoked\n");
+      if (token === undefined || !lacksCheckDigits(token)) return print.write(all ? "All tokens revoked\n" : "Token revoked\n");
+      print.write("ID revoked\n");
+      printError("Note: IDs from before 0.11 have no check digits, so it is unknown whether a token has this one. Compare it again.");
     },
   );
 }
