@@ -126,13 +126,13 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     throw error;
   }
   cleanup.defer(() => replica.stop());
-  void checks.mustStop.then((error) => replica.stop().finally(() => onFailed(error)));
   await removeRestoreFolder(directory);
   refuseOtherDirectory(directory, consensus.members(), consensus.identity.memberId, {
     name: settings.name,
     peerUrls: settings["initial-advertise-peer-urls"],
   });
   await checks.checkFounders(); // before the first tick, which could start an election
+  void checks.mustStop.then((error) => replica.stop().finally(() => onFailed(error)));
 
   const pauses = new PauseMeter(() => clock.monotonicMs());
   cleanup.defer(measurePauses(pauses));

@@ -44,7 +44,7 @@ export const hasConsent = (environment: Environment): boolean => /^(?:yes|true|1
 const isLoopback = (address: string): boolean => /^(?:localhost|::1|(?:(?:::ffff:)?127(?:\.\d+){3}|\[::1\])(?::\d+)?)$/.test(address);
 
 /** Whether other machines can connect to a listen URL. The file of a Unix socket has permissions of its own. */
-function isExposed(url: string): boolean {
+export function isExposed(url: string): boolean {
   const { host, socket } = parseClientUrl(url);
   return socket === undefined && !isLoopback(host);
 }

@@ -29,8 +29,11 @@ async function prepareMembers() {
   return { peers, clients, directories, start, lose };
 }
 
-const untilBackup = (place: string) =>
-  expect.poll(() => readdirSync(place).some((name) => name.endsWith(".snap")), { timeout: 20_000 }).toBe(true);
+/** The file alone is not enough, because a member that stops removes a backup that it has not verified yet. */
+const untilBackup = (url: string) =>
+  expect
+    .poll(async () => (await fetch(`${url}/metrics`)).text(), { timeout: 20_000 })
+    .toMatch(/^quorate_backup_last_success_timestamp_seconds [1-9]/m);
 
 test("a founder stops when its former peers call, and does not serve after a restart", async () => {
   const { clients, start, lose } = await prepareMembers();
@@ -44,6 +47,16 @@ test("a founder stops when its former peers call, and does not serve after a res
   await expect.poll(async () => (await fetch(`${clients[0]}/v1/kv/k`)).status).toBe(503);
   await second.close();
   await expect(start(0)).rejects.toMatchObject(refusal);
+}, 60_000);
+
+test("a founder whose peer port is open to other machines serves nothing before its former peers have called", async () => {
+  const { peers, clients, start, lose } = await prepareMembers();
+  const exposed = { "listen-peer-urls": [peers[0]!.replace("127.0.0.1", "0.0.0.0")] };
+  const first = await start(0, exposed);
+  await first.serving;
+  for (const n of [1, 2]) await (await start(n, { join: [clients[0]!] })).serving;
+  await lose(0, first);
+  await expect(start(0, exposed)).rejects.toMatchObject({ reason: "alreadyStarted", message: expect.stringContaining("--join") });
 }, 60_000);
 
 const SELF = { name: "a", peerUrls: ["http://127.0.0.1:1"] };
@@ -71,10 +84,10 @@ test.each([
 });
 
 test("a member does not start empty beside backups, and can then be restored", async () => {
-  const { peers, directories, start, lose } = await prepareMembers();
+  const { peers, clients, directories, start, lose } = await prepareMembers();
   const place = tempDir("backups");
   const first = await start(0, { "backup-to": place });
-  await untilBackup(place);
+  await untilBackup(clients[0]!);
   await lose(0, first);
   const refusal = { reason: "alreadyStarted", message: expect.stringContaining(`quorate snapshot restore ${place}`) };
   for (let again = 0; again < 2; again++) await expect(start(0, { "backup-to": place })).rejects.toMatchObject(refusal);
@@ -93,7 +106,7 @@ test.each(["a late founder", "a joiner"])(
     const founders = peers.slice(0, kind === "a joiner" ? 2 : 3).map((url, n) => `m${n}=${url}`);
     const shared = { ...backups, "initial-cluster": founders.join() };
     await Promise.all([start(0, shared), start(1, shared)]);
-    await untilBackup(backups["backup-to"]);
+    await untilBackup(clients[0]!);
     await (
       await start(2, kind === "a joiner" ? { ...backups, join: [clients[0]!] } : shared)
     ).serving;

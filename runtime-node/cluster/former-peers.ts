@@ -20,6 +20,8 @@ const FILE = "former-peer";
 /** Limits on the connections that callers can make this member open. */
 const URLS_MAX = 4;
 const PAUSE_MS = 250;
+/** How soon a running peer calls. It dials every two seconds, and must then be asked. */
+export const CALL_WITHIN_MS = 3_000;
 
 export interface FormerPeersOptions extends Pick<BootstrapOptions, "name" | "peerUrls" | "fetchMembers" | "sleep"> {
   readonly directory: string;

@@ -5,13 +5,14 @@ import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
 import { type BootstrapOptions, bootstrapMember, refuseRestoredAlone, refuseSecondCluster } from "./bootstrap.ts";
 import { clearRefusedStart, findEarlierData } from "./empty-start.ts";
-import { FormerPeers } from "./former-peers.ts";
+import { CALL_WITHIN_MS, FormerPeers } from "./former-peers.ts";
 import { refuseOtherCluster } from "./join-with-data.ts";
 import { peerLog } from "./peer-log.ts";
 import { peerTransport } from "./peer-transport.ts";
 import { initialCluster } from "../config/config.ts";
 import { MemberFileSystem } from "../member-files.ts";
 import { type Logger, logCallback } from "../observability/logger.ts";
+import { isExposed } from "../protected-mode.ts";
 import type { Settings } from "../config/settings.ts";
 import type { MemberTls } from "../tls/member-tls.ts";
 import { clock, sleepMs, randomSeed } from "../timing.ts";
@@ -70,6 +71,8 @@ export function consensusOf(
   let refusal: Error | undefined;
   const electionTicks = Math.round(settings["election-timeout"] / settings["heartbeat-interval"]);
   let wasEmpty = false;
+  /** Whether it has founded a cluster without having any other member to ask. */
+  let hasFoundedAlone = false;
   const consensus: RaftConsensus = new RaftConsensus({
     storage,
     transport,
@@ -92,6 +95,7 @@ export function consensusOf(
         ? bootstrapMember(bootstrap, known)
         : (await import("./join.ts")).joinCluster({ settings, bootstrap, peers, rootPassword, logger }, known));
       if (beginning.founding.length > 0) formerPeers.watch();
+      hasFoundedAlone = beginning.founding.length === 1 && settings.join === undefined;
       return beginning;
     },
     onRepairs: (repairs) => repairs.forEach((repair) => logger.warn(repair)),
@@ -104,6 +108,12 @@ export function consensusOf(
     if (refusal !== undefined && error === refusal) await clearRefusedStart(new MemberFileSystem(), directory);
   };
   const checkFounders = async (): Promise<void> => {
+    // Writes that it acknowledges before a former peer calls would be lost. A member that no other machine reaches starts at once.
+    if (hasFoundedAlone && settings["listen-peer-urls"]?.some(isExposed) === true) {
+      await transport.listen();
+      const error = await Promise.race([mustStop, sleepMs(CALL_WITHIN_MS)]);
+      if (error !== undefined) throw error;
+    }
     if (wasEmpty) return; // `bootstrapMember` has just asked them
     await formerPeers.recheck();
     refuseRestoredAlone(consensus.members(), initialCluster(settings));
