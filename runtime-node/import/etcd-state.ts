@@ -58,7 +58,7 @@ export async function readEtcdDirectory(directory: string, database: InputFile):
   const state = await readEtcdState(file);
   // Commands that failed in etcd fail again on replay.
   for (const { body, auth } of commands) state.apply({ ...body, auth, time: 0 }, { index: 0, term: 1 });
-  return savedInMemory(aboutOf(database, hashOf(database), state.hash()), state);
+  return savedInMemory(aboutOf(file, database, hashOf(database), state.hash()), state);
 }
 
 /**
@@ -71,10 +71,11 @@ export function readEtcdSnapshot(database: InputFile, check?: HashCheck, hasRows
 }
 
 /** The hash of the file does not suffice, because a member's log can have writes that its database lacks. */
-const aboutOf = ({ size }: InputFile, hash: Buffer, stateHash: number): SavedFile => ({
+const aboutOf = ({ appliedIndex }: EtcdFile, { size }: InputFile, hash: Buffer, stateHash: number): SavedFile => ({
   bytes: size,
   contentHash: `${hash.toString("hex")}${stateHash}`,
   isOfEtcd: true,
+  isByEtcd: appliedIndex > 0, // Quorate writes no log index
 });
 
 /** Reads only the totals of a state. */
@@ -94,10 +95,14 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
   const header = { clusterId: "0", index: 0, term: 0, revision, compactedRevision, clockMs: extension.clockMs, rules: extension.rules };
   const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
   const hash = snapshotHash({ ...part, header, namespaces: hashes });
-  return savedState(aboutOf(database, file.hash ?? hashOf(database), hash), { ...part, header: { ...header, hash }, namespaces }, () => {
-    const others = new SnapshotCursor(file.extensionChunks());
-    return { versions: () => versions.versions(), records: () => versions.records(), within: (name) => others.within(name) };
-  });
+  return savedState(
+    aboutOf(file, database, file.hash ?? hashOf(database), hash),
+    { ...part, header: { ...header, hash }, namespaces },
+    () => {
+      const others = new SnapshotCursor(file.extensionChunks());
+      return { versions: () => versions.versions(), records: () => versions.records(), within: (name) => others.within(name) };
+    },
+  );
 }
 
 /** The namespaces in a file that Quorate has saved in etcd's format. The caller must have verified its hash. */
@@ -105,7 +110,7 @@ export async function readEtcdNamespaces(database: InputFile): Promise<ReadonlyM
   const file = new EtcdFile(database, "elsewhere");
   const { namespaces } = await readExtension(file, (options) => new VersionTotaller(options));
   if (namespaces.size === 0) return new Map();
-  const about = aboutOf(database, file.hash ?? hashOf(database), 0);
+  const about = aboutOf(file, database, file.hash ?? hashOf(database), 0);
   const rowsOf = (name: string) => () => new SnapshotCursor(file.extensionChunks()).within(name);
   return new Map([...namespaces].map(([name, totals]) => [name, savedState(about, totals, rowsOf(name))]));
 }

@@ -44,7 +44,7 @@ export async function readBackup(file: InputFile): Promise<SavedState> {
     hash.update(file.bytes(snapshotBytes, file.size - HASH_BYTES - snapshotBytes));
     const contentHash = hash.digest();
     if (!contentHash.equals(end.subarray(-HASH_BYTES))) throw errMalformed("the checksum at the end does not match the content");
-    const about = { bytes: file.size, contentHash: contentHash.toString("hex"), isOfEtcd: false };
+    const about = { bytes: file.size, contentHash: contentHash.toString("hex"), isOfEtcd: false, isByEtcd: false };
     return savedState(about, totals, () => new SnapshotCursor(file.chunks(0, snapshotBytes)));
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "malformed") throw error;

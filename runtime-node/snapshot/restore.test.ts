@@ -4,6 +4,7 @@ import { gunzipSync } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 import { FileLogStorage } from "../../adapters/file-storage/file-log-storage.ts";
 import { NodeFileSystem } from "../../adapters/file-storage/node-file-system.ts";
+import { writeEtcdSnapshot } from "../../core/api/etcd-file/etcd-snapshot.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { Recovered } from "../../core/replica/log-storage-port.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
@@ -172,6 +173,14 @@ describe("refuses without leaving files behind:", () => {
     await expect(restore("a")).rejects.toMatchObject({ reason: "exists" });
     expect(readFileSync(join(dir, "a.part", "mine"), "utf8")).toBe("mine");
   });
+});
+
+test("in etcd's format, a backup of Quorate gets a revision from the clock, while the data of an etcd keeps its own", async () => {
+  const options = { bumpRevision: undefined, skipHashCheck: true };
+  writeFileSync(file, Buffer.concat([...sampleState().freeze({ clusterId: "7", index: 1, term: 1 }).chunks(writeEtcdSnapshot)]));
+  expect((await restore("a", options)).revisionAfter).toBeGreaterThan(1e14);
+  writeFileSync(file, gunzipSync(readFileSync(new URL("../import/fixtures/etcd-snapshot.db.gz", import.meta.url))));
+  expect(await restore("b", options)).toMatchObject({ revisionBefore: 129, revisionAfter: 129 });
 });
 
 test("accepts an etcd snapshot with a missing or wrong checksum only with --skip-hash-check", async () => {

@@ -160,8 +160,8 @@ async function clear(directory: string): Promise<void> {
 
 async function restoreInto(directory: string, saved: SavedState, self: NamedMember, options: RestoreOptions): Promise<Restored> {
   const { initialCluster, fileSystem } = options;
-  const { header, contentHash, isOfEtcd } = saved;
-  const bump = options.bumpRevision ?? (isOfEtcd ? 0 : undefined);
+  const { header, contentHash, isByEtcd } = saved;
+  const bump = options.bumpRevision ?? (isByEtcd ? 0 : undefined);
   const raise = bump === undefined ? raiseByClock(Date.now()) : { bump };
   const change = raisedRevision(header.revision, raise);
   // The snapshots of several members must be equal, so they agree on the floor later.

@@ -17,7 +17,10 @@ export interface SavedFile {
   readonly bytes: number;
   /** Identifies the content: a SHA-256 in hexadecimal digits. */
   readonly contentHash: string;
+  /** Whether it has etcd's format, which Quorate also sends to `etcdctl snapshot save`. */
   readonly isOfEtcd: boolean;
+  /** Whether an etcd has written it. */
+  readonly isByEtcd: boolean;
 }
 
 export interface NamespaceKeys {

@@ -313,7 +313,7 @@ function report(restored: Restored, members: readonly NamedMember[], flags: Rest
     ...(isRaisedByClock
       ? []
       : [
-          `Fencing tokens can repeat if more than ${revisionAfter - revisionBefore} writes followed this backup, or if an earlier restore has served clients since it was made. In that case, restore with a larger --bump-revision`,
+          `Fencing tokens can repeat if ${revisionAfter === revisionBefore ? "any" : `more than ${revisionAfter - revisionBefore}`} writes followed this backup, or if an earlier restore has served clients since it was made. In that case, restore with a larger --bump-revision`,
         ]),
     ...(restored.namespaces.length === 0
       ? []
