@@ -16,13 +16,8 @@ function readFromFile(content: string | Buffer): ReturnType<typeof read> {
   return read({ ETCD_ROOT_PASSWORD_FILE: path });
 }
 
-test.each([
-  ["UTF-8 with a byte order mark", Buffer.from("\ufeffsécret\r\n")],
-  ["UTF-16LE", Buffer.from("\ufeffsécret\r\n", "utf16le")],
-  ["UTF-16LE without a byte order mark", Buffer.from("sécret", "utf16le")],
-  ["UTF-16BE", Buffer.from("\ufeffsécret\n", "utf16le").swap16()],
-])("a file in %s is decoded", (_, content) => {
-  expect(readFromFile(content)).toEqual({ password: "sécret", warnings: [] });
+test("a byte order mark and the line end are not part of the password", () => {
+  expect(readFromFile("\ufeffsécret\r\n")).toEqual({ password: "sécret", warnings: [] });
 });
 
 test("a file with only a byte order mark is empty", () => {
@@ -36,9 +31,6 @@ test.each([" hunter2", "hunter2 ", "hunter2\t", "hunter2\n# comment"])("%j is ke
   }
 });
 
-test("a file in another encoding gets a warning, and does not prevent the start", () => {
-  expect(readFromFile(Buffer.from("sécret", "latin1"))).toEqual({
-    password: "s\ufffdcret",
-    warnings: [expect.stringContaining("save it as UTF-8")],
-  });
+test.each(["latin1", "utf16le"] as const)("a file in %s is refused", (encoding) => {
+  expect(() => readFromFile(Buffer.from("sécret", encoding))).toThrow(/^ETCD_ROOT_PASSWORD_FILE is ".*", which is not UTF-8 text/);
 });

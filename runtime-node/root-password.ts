@@ -28,7 +28,7 @@ export function rootPasswordIn(
   warn?: (warning: string) => void,
 ): string | undefined {
   const path = environment[`${PASSWORD}_FILE`] ?? "";
-  const password = path === "" ? (environment[PASSWORD] ?? "") : passwordInFile(path, warn);
+  const password = path === "" ? (environment[PASSWORD] ?? "") : passwordInFile(path);
   if (/^\s|\s$|\n/.test(password)) {
     const source = path === "" ? PASSWORD : `the file in ${PASSWORD}_FILE`;
     warn?.(`${source} has leading or trailing whitespace or several lines; all of that is part of the password`);
@@ -43,23 +43,16 @@ export function rootPasswordIn(
   return undefined;
 }
 
-function passwordInFile(path: string, warn?: (warning: string) => void): string {
+function passwordInFile(path: string): string {
+  const refuse = (why: string): ConfigError => new ConfigError(`${PASSWORD}_FILE is ${JSON.stringify(path)}, which ${why}`);
   let bytes: Buffer;
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    throw new ConfigError(`${PASSWORD}_FILE is ${JSON.stringify(path)}, which cannot be read: ${(error as Error).message}`);
+    throw refuse(`cannot be read: ${(error as Error).message}`);
   }
-  let text: string;
-  try {
-    text = decodeText(bytes, (why) => new ConfigError(why));
-  } catch {
-    // A store may already use this password, so the member starts. The reason is not logged, because it quotes a byte of the password.
-    warn?.(`the file in ${PASSWORD}_FILE is neither UTF-8 nor UTF-16, so invalid bytes in the password become U+FFFD: save it as UTF-8`);
-    text = bytes.toString("utf8");
-  }
-  const password = text.replace(/[\r\n]+$/, "");
-  if (password === "") throw new ConfigError(`${PASSWORD}_FILE is ${JSON.stringify(path)}, which is empty`);
+  const password = decodeText(bytes, refuse).replace(/\n+$/, "");
+  if (password === "") throw refuse("is empty");
   return password;
 }
 

@@ -20,7 +20,7 @@ Names and meanings follow [etcd](https://etcd.io/docs/v3.4/op-guide/configuratio
 
 ## Configuration file
 
-\`--config-file FILE\`, \`QUORATE_CONFIG_FILE\` or \`ETCD_CONFIG_FILE\` names a file in YAML or JSON, in UTF-8 or UTF-16. It may have etcd's sections, such as \`client-transport-security\`:
+\`--config-file FILE\`, \`QUORATE_CONFIG_FILE\` or \`ETCD_CONFIG_FILE\` names a file in YAML or JSON, in UTF-8. It may have etcd's sections, such as \`client-transport-security\`:
 
 \`\`\`yaml
 name: a

@@ -5,9 +5,12 @@ import { expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { readIdentities } from "./encryption.ts";
 
-test("an identity file may be in UTF-16, as PowerShell writes it", async () => {
+test("an identity file may be saved on Windows, but not in UTF-16", async () => {
   const identity = await generateIdentity();
   const path = join(tempDir("identity"), "backup.key");
-  writeFileSync(path, `\ufeff# created today\r\n${identity}\r\n`, "utf16le");
+  const text = `\ufeff# created today\r\n${identity}\r\n`;
+  writeFileSync(path, text);
   expect(await readIdentities(path)).toEqual([identity]);
+  writeFileSync(path, text, "utf16le");
+  await expect(readIdentities(path)).rejects.toThrow(`${path} is not UTF-8 text`);
 });

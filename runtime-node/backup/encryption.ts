@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { Decrypter, Encrypter, type Identity } from "age-encryption";
 import { ConfigError } from "../config/config-error.ts";
-import { encodingOf } from "../config/saved-text.ts";
+import { decodeText } from "../config/saved-text.ts";
 
 /** The cipher runs on the main thread, and takes about a millisecond for this much. */
 const SLICE_BYTES = 64 * 1024;
@@ -58,13 +58,8 @@ export async function cipherFor(recipients: readonly string[]): Promise<() => Fi
 /** Reads a file as age-keygen writes it. @throws ConfigError, or the system's error */
 export async function readIdentities(path: string): Promise<string[]> {
   if (/^AGE-SECRET-KEY-/i.test(path)) throw new ConfigError("--identity is a private key; expected the path of a file that contains it");
-  const bytes = await readFile(path);
-  // Decoding is lenient, because only comments can contain characters other than ASCII.
-  const encoding = encodingOf(bytes);
-  const lines = new TextDecoder(encoding === "utf-32" ? "utf-8" : encoding)
-    .decode(bytes)
-    .split("\n")
-    .map((line) => line.trim());
+  const text = decodeText(await readFile(path), (why) => new ConfigError(`${path} ${why}`));
+  const lines = text.split("\n").map((line) => line.trim());
   const keys = lines.filter((line) => line !== "" && !line.startsWith("#"));
   if (keys.length > 0 && keys.every(isIdentity)) return keys;
   throw new ConfigError(`${path} is not an identity file of age; expected lines of AGE-SECRET-KEY-…, as age-keygen writes them`);

@@ -5,6 +5,7 @@
 import { readFile } from "node:fs/promises";
 import { QuorateError } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
+import { decodeText } from "../config/saved-text.ts";
 import { causeOf, describeRefusal, elementsIn, readLimitedText } from "./aws-responses.ts";
 
 /** A temporary key is replaced this long before it expires, which allows for clock skew and slow requests. */
@@ -97,7 +98,7 @@ async function assumeRole({ url, tokenFile, role, session }: WebIdentity, signal
     throw failure(causeOf(error));
   };
   // Read each time, because Kubernetes rotates the token.
-  const token = (await readFile(tokenFile, "utf8").catch(fail)).trim();
+  const token = decodeText(await readFile(tokenFile).catch(fail), (why) => failure(`${tokenFile} ${why}`)).trim();
   if (token === "") throw failure(`${tokenFile} is empty`);
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   const response = await fetch(url, {

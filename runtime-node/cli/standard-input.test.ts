@@ -10,10 +10,9 @@ async function* pipe(chunks: readonly (string | Buffer)[], isOpen = false): Inpu
   if (isOpen) throw new Error("it was read further than needed");
 }
 
-/** The same text as Notepad, PowerShell and old programs save it. */
+/** The same text as Notepad and old programs save it. */
 const formsOf = (text: string): Buffer[] => [
   Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`),
-  Buffer.from(`\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le"),
   Buffer.from(text.replaceAll("\n", "\r")),
 ];
 
@@ -21,7 +20,7 @@ const formsOf = (text: string): Buffer[] => [
 const inBytes = (bytes: Buffer): Buffer[] => [bytes.subarray(0, 4), ...Array.from(bytes.subarray(4), (byte) => Buffer.of(byte))];
 
 describe("readPassword()", () => {
-  test("returns the only line, in each detectable encoding", async () => {
+  test("returns the only line, with any line end", async () => {
     for (const form of [...formsOf("\npäss word\n"), "päss word", "päss word\n\n"]) {
       expect(await readPassword(pipe([form]))).toBe("päss word");
       expect(await readPassword(pipe(inBytes(Buffer.from(form as string))))).toBe("päss word");
@@ -37,7 +36,8 @@ describe("readPassword()", () => {
     ["Password\nsecret\n", "there are several different lines"],
     ["secret \n", "it begins or ends with white space"],
     ["\x1b[32msecret\x1b[0m\n", "it has a control character"],
-    [Buffer.from("\np\xe4ss\n", "latin1"), "standard input is not UTF-8 text: line 2 has the byte 0xE4"],
+    [Buffer.from("\np\xe4ss\n", "latin1"), "standard input is not UTF-8 text"],
+    [Buffer.from("pass\n", "utf16le"), "standard input is not UTF-8 text"],
     ["\n \n", "standard input is empty"],
     ["", "standard input is empty"],
   ])("refuses %j as ambiguous", async (input, message) => {
@@ -86,7 +86,7 @@ describe("transactionOf()", () => {
     ['\nput a "2\n\n\n', 'put a "2: unterminated quote'],
     ["mod(“a”) > “0”\n\nput a 2\n\n\n", 'it has a typographic quote (U+201C): type " instead'],
     ["\nput a “2”\n\n\n", "“2” has typographic quotes"],
-    [Buffer.from("\nput a \xfc\n\n\n", "latin1"), "line 2 has the byte 0xFC"],
+    [Buffer.from("\nput a \xfc\n\n\n", "latin1"), "standard input is not UTF-8 text"],
     ['version("a") = "1"\n', "EOF: each of the three parts ends with an empty line"],
     ['version("a") = "1"\n\n', "EOF: each of the three parts ends with an empty line"],
     ["", "EOF: each of the three parts ends with an empty line"],

@@ -1,6 +1,5 @@
-/** Reads standard input: all of its bytes, or lines of text in the encoding in which they were saved. */
+/** Reads standard input: all of its bytes, or lines of text. */
 import { fstatSync } from "node:fs";
-import { TextDecoder } from "node:util";
 import { CommandError, EXIT } from "./exit-codes.ts";
 
 /** A stream of buffers. */
@@ -19,31 +18,17 @@ export async function readStandardInput(what: string): Promise<Buffer> {
 /**
  * Lines of text, in groups that arrive together, so that a program may write a line and leave the pipe open. A file arrives as a whole, up
  * to 64 KiB. Stopping the iteration closes standard input.
- * @throws CommandError for text in an unknown encoding
+ * @throws CommandError for text that is not UTF-8
  */
 export async function* linesOfStandardInput(input: Input = process.stdin): AsyncGenerator<string[], void, void> {
-  const { decodeText, encodingOf, withPlainLineEnds } = await import("../config/saved-text.ts");
-  const chunks: Buffer[] = [];
-  let decoder: TextDecoder | undefined;
-  let [rest, endsInReturn] = ["", false];
-  const add = (chunk?: Buffer): void => {
-    try {
-      decoder ??= new TextDecoder(encodingOf(chunks[0] ?? Buffer.alloc(0)), { fatal: true });
-      const text = decoder.decode(chunk, { stream: chunk !== undefined });
-      rest += withPlainLineEnds(endsInReturn ? text.replace(/^\n/, "") : text);
-      if (text !== "") endsInReturn = text.endsWith("\r"); // half a character gives no text
-    } catch (error) {
-      decodeText(Buffer.concat(chunks), (why) => new CommandError(`standard input ${why}`, EXIT.input));
-      throw error;
-    }
-  };
+  const { chunkDecoder } = await import("../config/saved-text.ts");
+  const decode = chunkDecoder((why) => new CommandError(`standard input ${why}`, EXIT.input));
+  let rest = "";
   for await (const chunk of input) {
-    chunks.push(chunk as Buffer);
-    add(chunk as Buffer);
-    const lines = rest.split("\n");
+    const lines = (rest + decode(chunk as Buffer)).split("\n");
     rest = lines.pop()!;
     if (lines.length > 0) yield lines;
   }
-  add();
-  if (rest !== "") yield rest.split("\n");
+  rest += decode();
+  if (rest !== "") yield [rest];
 }

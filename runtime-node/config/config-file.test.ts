@@ -49,29 +49,23 @@ describe("a settings file", () => {
     expect(settingsOf(text)).toMatchObject({ "quota-backend-bytes": 2 ** 33 });
   });
 
-  test("can be saved by any editor: with a BOM, in UTF-16, and with other line endings", () => {
+  test("can be saved by any editor: with a BOM, and with other line endings", () => {
     const path = join(tempDir("config"), "q.yaml");
     const text = "# données\nname: é\nclient-transport-security:\n  cert-file: C:\\a b.pem\nlog-level: warn\n";
     const expected = { name: "é", "cert-file": "C:\\a b.pem", "log-level": "warn" };
     for (const end of ["\n", "\r\n", "\r", "\r\r\n"]) {
       const saved = text.replaceAll("\n", end);
-      const littleEndian = Buffer.from(`\ufeff${saved}`, "utf16le");
-      const forms = [Buffer.from(saved), Buffer.from(`\ufeff${saved}`), littleEndian, Buffer.from(littleEndian).swap16()];
-      for (const bytes of [...forms, littleEndian.subarray(2), Buffer.from(littleEndian.subarray(2)).swap16()]) {
+      for (const bytes of [saved, `\ufeff${saved}`]) {
         writeFileSync(path, bytes);
         expect(readConfigFile(path).values).toEqual(expected);
       }
     }
   });
 
-  test("is refused in another encoding, with the line", () => {
+  test("is refused in another encoding", () => {
     const path = join(tempDir("config"), "q.yaml");
-    writeFileSync(path, Buffer.from("name: ë\n", "utf8"));
-    const before = readFileSync(path);
-    writeFileSync(path, Buffer.concat([before, Buffer.from("data-dir: /données\n", "latin1")]));
-    expect(() => readConfigFile(path)).toThrow(`--config-file ${path} is not UTF-8 text: line 2 has the byte 0xE9. Save it as UTF-8`);
-    writeFileSync(path, Buffer.from("fffe00006e000000", "hex"));
-    expect(() => readConfigFile(path)).toThrow("is in UTF-32: save it as UTF-8");
+    writeFileSync(path, "data-dir: /données\n", "latin1");
+    expect(() => readConfigFile(path)).toThrow(`--config-file ${path} is not UTF-8 text`);
   });
 
   test("accepts values in other letter case, with units, and as YAML 1.1 writes them", () => {

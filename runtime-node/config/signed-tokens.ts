@@ -99,7 +99,8 @@ function wantedKey(algorithm: string): string {
 
 function parse(name: string, path: string, create: (pem: Buffer | string) => KeyObject): KeyObject {
   const content = read(name, path);
-  const pem = pemBlocks(content).find(({ label }) => /(KEY|CERTIFICATE)$/.test(label))?.text ?? content;
+  const blocks = pemBlocks(content, (why) => refusal(`has the ${name} ${JSON.stringify(path)}, which ${why}`));
+  const pem = blocks.find(({ label }) => /(KEY|CERTIFICATE)$/.test(label))?.text ?? content;
   try {
     return create(pem);
   } catch (error) {

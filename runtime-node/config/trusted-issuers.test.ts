@@ -76,16 +76,14 @@ describe("--trusted-issuers", () => {
   });
 });
 
-test("keys in a file can be saved by any program", async () => {
+test("keys in a file may follow a byte order mark", async () => {
   const issuer = await TokenIssuer.start();
   const keys = join(tempDir("issuers"), "keys.json");
   const clocks = { logger: createLogger("fatal", false), wallMs: () => Date.now(), monotonicMs: () => performance.now() };
   try {
-    for (const saved of [Buffer.from(`\ufeff${issuer.keys}\r\n`), Buffer.from(`\ufeff${issuer.keys}`, "utf16le")]) {
-      writeFileSync(keys, saved);
-      const identities = await identitiesOf(flag([{ ...ISSUER, issuer: issuer.url, keys }]), clocks);
-      expect(await identities!.verify(await issuer.token({ sub: "job" }))).toMatchObject({ user: "ann" });
-    }
+    writeFileSync(keys, `\ufeff${issuer.keys}\r\n`);
+    const identities = await identitiesOf(flag([{ ...ISSUER, issuer: issuer.url, keys }]), clocks);
+    expect(await identities!.verify(await issuer.token({ sub: "job" }))).toMatchObject({ user: "ann" });
   } finally {
     await issuer.stop();
   }

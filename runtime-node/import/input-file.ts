@@ -1,13 +1,12 @@
 /**
- * The file to import, accessible as bytes by position, so that files larger than the memory can be read, and as text in the encoding that
- * the file declares. Files compressed with gzip and input from a pipe are held in memory.
+ * The file to import, accessible as bytes by position, so that files larger than the memory can be read, and as UTF-8 text.
+ * Files compressed with gzip and input from a pipe are held in memory.
  */
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { freemem, tmpdir } from "node:os";
-import { TextDecoder } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
-import { MARK_BYTES, encodingOf, notUtf8, withPlainLineEnds } from "../config/saved-text.ts";
+import { chunkDecoder, decodeText } from "../config/saved-text.ts";
 import { OverflowFile } from "./overflow-file.ts";
 
 /** Size of a read when the whole file is read in order. */
@@ -149,40 +148,27 @@ export class InputFile {
 
   /** Lines without their line ends. @throws CommandError if the file is not text */
   *lines(): Generator<string, void, void> {
-    const decoder = this.#decoder();
+    const decode = chunkDecoder((why) => this.#notText(why));
     let rest = "";
     for (const chunk of this.chunks()) {
-      const lines = decoder(chunk, true).split("\n");
+      const lines = decode(chunk).split("\n");
       if (rest.length + lines[0]!.length > TEXT_MAX) throw this.#tooLong();
       lines[0] = rest + lines[0]!;
       rest = lines.pop()!;
       yield* lines;
     }
-    rest += decoder(Buffer.alloc(0), false);
+    rest += decode();
     if (rest !== "") yield rest;
   }
 
   /** The whole text. @throws CommandError if the file is not text */
   text(): string {
     if (this.size > TEXT_MAX) throw this.#tooLong();
-    return this.#decoder()(this.bytes(0, this.size), false);
+    return decodeText(this.bytes(0, this.size), (why) => this.#notText(why));
   }
 
-  /** Returns a decoder, which throws CommandError for invalid text. */
-  #decoder(): (bytes: Buffer, isMoreToCome: boolean) => string {
-    const encoding = encodingOf(this.bytes(0, MARK_BYTES));
-    const refuse = (why = ""): CommandError =>
-      new CommandError(`${this.name} is neither a supported file nor ${encoding.toUpperCase()} text${why}`, EXIT.input);
-    if (encoding === "utf-32") throw new CommandError(`${this.name} is in UTF-32: save it as UTF-8`, EXIT.input);
-    const decoder = new TextDecoder(encoding, { fatal: true });
-    return (bytes, stream) => {
-      try {
-        return withPlainLineEnds(decoder.decode(bytes, { stream }));
-      } catch {
-        // Locate the invalid line only in files small enough to be hand-written.
-        throw refuse(encoding === "utf-8" && this.size <= CHUNK_BYTES ? `: ${notUtf8(this.bytes(0, this.size))}` : undefined);
-      }
-    };
+  #notText(why: string): CommandError {
+    return new CommandError(`${this.name} ${why}`, EXIT.input);
   }
 
   #tooLong(): CommandError {

@@ -72,12 +72,10 @@ describe("a file of names and values", () => {
     ["JSON with tabs", JSON_TEXT.replaceAll("  ", "\t"), KEYS],
     ["YAML", YAML_TEXT, KEYS],
     ["variables", ENV_TEXT, VARIABLES],
-  ])("in %s yields the same keys in each detectable encoding, and with any line endings", async (_, text, keys) => {
+  ])("in %s yields the same keys with a byte order mark, and with any line endings", async (_, text, keys) => {
     for (const end of ["\n", "\r\n", "\r"]) {
       const saved = text.replaceAll("\n", end);
-      const utf16 = Buffer.from(`\ufeff${saved}`, "utf16le");
-      for (const bytes of [Buffer.from(saved), Buffer.from(`\ufeff${saved}`), utf16, Buffer.from(utf16).swap16(), utf16.subarray(2)])
-        expect(await read(bytes)).toEqual(keys);
+      for (const bytes of [Buffer.from(saved), Buffer.from(`\ufeff${saved}`)]) expect(await read(bytes)).toEqual(keys);
     }
     expect(await read(gzipSync(text))).toEqual(keys);
   });

@@ -42,16 +42,9 @@ describe("readSource()", () => {
     ["lines of quorate export in an array", '[{"key":"YQ==","value":"MQ=="},{"key":"YWJj","value":""}]', ["a=1", "abc="]],
     ["nothing", "", []],
     ["white space", "\r\n \n", []],
-  ])("accepts %s in any detectable encoding, and compressed", async (_, text, expected) => {
+  ])("accepts %s with any line ends, and compressed", async (_, text, expected) => {
     const windows = text.replaceAll("\n", "\r\n");
-    const littleEndian = Buffer.from(`\ufeff${windows}`, "utf16le");
-    for (const bytes of [
-      Buffer.from(text),
-      Buffer.from(text.replaceAll("\n", "\r")),
-      Buffer.from(`\ufeff${windows}`),
-      littleEndian,
-      Buffer.from(littleEndian).swap16(),
-    ]) {
+    for (const bytes of [Buffer.from(text), Buffer.from(text.replaceAll("\n", "\r")), Buffer.from(`\ufeff${windows}`)]) {
       expect(await read(bytes)).toEqual(expected);
       expect(await read(gzipSync(bytes))).toEqual(expected);
     }
@@ -78,8 +71,8 @@ describe("readSource()", () => {
     ['{"key":"YQ==","value":"MQ=="', "it, line 1 is not valid JSON: "],
     ['[1,0,{"progname":"SnapshotFormatter.java"}]', "it is a text dump of a ZooKeeper snapshot: import the snapshot itself"],
     ["\x82SNAPPY\0\0\0\0\x01", "it is compressed with Snappy"],
-    ['[{"key":"gr\xfcn","value":""}]', "it is neither a supported file nor UTF-8 text: line 1 has the byte 0xFC"],
-    ['{"key":"YQ==","value":""}\n\xc3', "it is neither a supported file nor UTF-8 text: line 2 has the byte 0xC3"],
+    ['[{"key":"gr\xfcn","value":""}]', "it is not UTF-8 text"],
+    ['{"key":"YQ==","value":""}\n\xc3', "it is not UTF-8 text"],
     ["\x1f\x8b no gzip", "it cannot be decompressed: "],
     ["           QSNP", "it is damaged: "],
   ])("reports the error location in %j", async (text, message) => {

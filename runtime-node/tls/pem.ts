@@ -1,5 +1,5 @@
-/** Finds certificates and keys in DER or PEM files. PEM may have any text encoding, indentation, line endings and surrounding text. */
-import { encodingOf } from "../config/saved-text.ts";
+/** Finds certificates and keys in DER or PEM files. PEM may have any indentation, line endings and surrounding text. */
+import { decodeText } from "../config/saved-text.ts";
 
 export interface PemBlock {
   /** Such as `CERTIFICATE` or `EC PRIVATE KEY`. */
@@ -10,11 +10,10 @@ export interface PemBlock {
 
 const BLOCK = /-----BEGIN ([A-Z0-9 ]+)-----([^-]*(?:-[^-]+)*?)-----END \1-----/g;
 
-/** Finds all blocks, in the order of the file. */
-export function pemBlocks(content: Buffer): PemBlock[] {
-  // Text outside of the blocks can be in any code page, so it is not decoded as UTF-8.
-  const encoding = encodingOf(content);
-  const text = encoding.startsWith("utf-16") ? new TextDecoder(encoding).decode(content) : content.toString("latin1");
+/** Finds all blocks, in the order of the file. @param refuse creates the error for a file that is neither PEM, DER nor UTF-8 text */
+export function pemBlocks(content: Buffer, refuse: (why: string) => Error): PemBlock[] {
+  // Blocks are ASCII. As in OpenSSL, the bytes around them are ignored: bundles of authorities have comments in any code page.
+  const text = content.includes("-----BEGIN ") || isDer(content) ? content.toString("latin1") : decodeText(content, refuse);
   // Files generated from a variable or from JSON can have a literal `\n` instead of each line ending.
   return [...text.replaceAll(/\\r|\\n/g, "\n").matchAll(BLOCK)].map(([, label, body]) => {
     const lines = body!.split(/[\r\n]+/).flatMap((line) => line.trim() || []);

@@ -48,11 +48,11 @@ describe.skipIf(!hasOpenssl())("readTlsFiles()", () => {
     expect(options.ca).toHaveLength(2);
   });
 
-  test("accepts the same files in UTF-16, with a BOM, indented, in DER and with escaped line endings", () => {
+  test("accepts the same files with a BOM, after a comment in any code page, indented, in DER and with escaped line endings", () => {
     const [cert, key] = [text(issued.cert), text(issued.key)];
     const forms: ((pem: string) => Buffer)[] = [
       (pem) => Buffer.from(`\ufeff${pem}`),
-      (pem) => Buffer.from(`\ufeff${pem.replaceAll("\n", "\r\n")}`, "utf16le"),
+      (pem) => Buffer.from(`# Autorité\n${pem}`.replaceAll("\n", "\r\n"), "latin1"),
       (pem) => Buffer.from(pem.replaceAll("\n", "\r")),
       (pem) => Buffer.from(pem.replaceAll(/^/gm, "    ").replaceAll("\n", " \n\n")),
       (pem) => Buffer.from(pem.replaceAll("\n", "\\n")),
@@ -67,6 +67,12 @@ describe.skipIf(!hasOpenssl())("readTlsFiles()", () => {
       };
       expect(read(files).options).toEqual(expected);
     }
+  });
+
+  test("names the encoding of a file in UTF-16", () => {
+    const wide = (path: string): string => write("wide.pem", Buffer.from(`\ufeff${text(path)}`, "utf16le"));
+    expect(() => read({ cert: wide(issued.cert), key: issued.key })).toThrow(/wide\.pem", which is not UTF-8 text/);
+    expect(() => read({ cert: issued.cert, key: wide(issued.key) })).toThrow(/wide\.pem", which is not UTF-8 text/);
   });
 
   test("puts the certificate of the key first, followed by its issuer", () => {

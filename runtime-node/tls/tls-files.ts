@@ -106,14 +106,16 @@ const refusal = ({ flag, path }: TlsFile, why: string): ConfigError => new Confi
 /** Node separates the parts of a name with line breaks. A certificate that only has alternative names has no subject. */
 const lineOf = (name: string | undefined): string => (name ?? "").split("\n").join(", ");
 
-function read(file: TlsFile): Buffer {
+function read(file: TlsFile): { readonly content: Buffer; readonly blocks: PemBlock[] } {
+  let content: Buffer;
   try {
-    return readFileSync(file.path);
+    content = readFileSync(file.path);
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === "ENOENT") throw refusal(file, "which does not exist");
     throw refusal(file, `which cannot be read: ${code === "EACCES" ? "permission denied" : message}`);
   }
+  return { content, blocks: pemBlocks(content, (why) => refusal(file, `which ${why}`)) };
 }
 
 /** Orders certificates from the leaf up its issuer chain, then all others. TLS needs this order; a file can have any. */
@@ -128,8 +130,7 @@ function chainOf(leaf: X509Certificate, found: readonly X509Certificate[]): X509
 }
 
 function certificatesOf(file: TlsFile): X509Certificate[] {
-  const content = read(file);
-  const blocks = pemBlocks(content);
+  const { content, blocks } = read(file);
   const certificates = blocks.filter(({ label }) => /^(X509 |TRUSTED )?CERTIFICATE$/.test(label)).map(({ text }) => text);
   if (certificates.length === 0 && isDer(content)) certificates.push(derAsPem("CERTIFICATE", content));
   if (certificates.length === 0) throw refusal(file, `which contains no PEM certificate${insteadOf(blocks, content)}`);
@@ -143,8 +144,7 @@ function certificatesOf(file: TlsFile): X509Certificate[] {
 }
 
 function privateKey(file: TlsFile): KeyObject {
-  const content = read(file);
-  const blocks = pemBlocks(content);
+  const { content, blocks } = read(file);
   const block = blocks.find(({ label }) => label.endsWith("PRIVATE KEY"));
   if (block === undefined && !isDer(content)) throw refusal(file, `which contains no PEM private key${insteadOf(blocks, content)}`);
   if (block !== undefined && (block.label.startsWith("ENCRYPTED") || /^Proc-Type: *4, *ENCRYPTED/m.test(block.text)))
@@ -174,8 +174,8 @@ function insteadOf(blocks: readonly PemBlock[], content: Buffer): string {
 
 /** Reads lists in PEM, or in DER, which `openssl ca -gencrl -outform DER` and many public authorities produce. */
 function revocationLists(file: TlsFile): RevocationList[] {
-  const content = read(file);
-  const lists = pemBlocks(content).flatMap(({ label, text }) => (label === "X509 CRL" ? text : []));
+  const { content, blocks } = read(file);
+  const lists = blocks.flatMap(({ label, text }) => (label === "X509 CRL" ? text : []));
   if (lists.length === 0) lists.push(derAsPem("X509 CRL", content));
   try {
     createSecureContext({ crl: lists });

@@ -20,9 +20,9 @@ test("a token file is read on each use, and its last token is kept while it is b
   expect(token()).toBe("two");
 });
 
-test("a token file may be in UTF-16, as PowerShell writes it", () => {
-  const token = readClientSettings({ tokenFile: fileWith(Buffer.from("\ufeffone\r\n", "utf16le")) }, {}).token as () => string;
-  expect(token()).toBe("one");
+test("a token file in UTF-16 is refused by its encoding", () => {
+  const tokenFile = fileWith(Buffer.from("\ufeffone\r\n", "utf16le"));
+  expect(() => readClientSettings({ tokenFile }, {})).toThrow(/^--token-file is .* is not UTF-8 text/);
 });
 
 test("a token file that is missing or empty at the start is refused", () => {

@@ -13,6 +13,8 @@ test("readContexts() accepts a file that Notepad has saved, and names a broken o
   expect(readContexts(environment)).toEqual({ current: "a", contexts: { a: { endpoints: "b:1" } } });
   writeFileSync(path, "");
   expect(() => readContexts(environment)).toThrow(`cannot read the contexts in ${path}: `);
+  writeFileSync(path, "\ufeff{}", "utf16le");
+  expect(() => readContexts(environment)).toThrow(`cannot read the contexts in ${path}: it is not UTF-8 text`);
 });
 
 test("a context works from any directory, and exists only if it was added", () => {

@@ -9,6 +9,7 @@ import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { withoutQuotes } from "../../config/quotes.ts";
+import { decodeText } from "../../config/saved-text.ts";
 import { makeFolder } from "../../make-folder.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
 
@@ -32,7 +33,7 @@ export function contextsFile(environment: Environment): string {
 export function readContexts(environment: Environment): Contexts {
   const path = contextsFile(environment);
   try {
-    const found = JSON.parse(readFileSync(path, "utf8").replace(/^\ufeff/, "")) as Partial<Contexts> | null;
+    const found = JSON.parse(decodeText(readFileSync(path), (why) => new Error(`it ${why}`))) as Partial<Contexts> | null;
     // No prototype, so that `constructor` is not mistaken for a context.
     return { ...found, contexts: Object.assign(Object.create(null) as Record<string, ContextValues>, found?.contexts) };
   } catch (error) {

@@ -1,6 +1,5 @@
 /** Chooses the file from which an app reads its variables if it cannot inherit them. */
-import { existsSync, readFileSync, rmSync, statSync } from "node:fs";
-import { parseEnv } from "node:util";
+import { existsSync, rmSync, statSync } from "node:fs";
 import { readEnvFile, updateEnvFile } from "../commands/auth/env-file.ts";
 import { CommandError, EXIT } from "../exit-codes.ts";
 import { findOwnStore, usesWrangler } from "./wrangler-project.ts";
@@ -23,7 +22,7 @@ export function defaultVariablesFile(command: readonly string[]): string | undef
 /** Refuses a file that has the credentials of another store, which may be their only copy. @throws CommandError */
 export function checkNoOtherStore(path: string, command: readonly string[]): void {
   if (statSync(path, { throwIfNoEntry: false })?.isFile() !== true) return;
-  const saved = parseEnv(readFileSync(path, "utf8").trimStart()); // also removes a byte order mark
+  const saved = readEnvFile(path);
   const names = ["QUORATE_URL", "QUORATE_TOKEN", "QUORATE_SIGNING_SECRET"].filter((name) => saved[name]);
   if (names.length === 0 || devPortOf(saved["QUORATE_URL"]) !== undefined) return;
   const advice = `move ${names.join(", ")} elsewhere, or choose another file with --out`;

@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { parseEnv } from "node:util";
+import { decodeKeepingLineEnds } from "../../../config/saved-text.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 type Variables = Readonly<Record<string, string>>;
@@ -61,13 +62,14 @@ export function updateEnvFile(path: string, variables: Variables, removed: reado
   writeFileSync(path, text);
 }
 
-/** The text of a file with its last line terminated; empty if there is no file. */
-function readLines(path: string): string {
-  const text = existsSync(path) ? readFileSync(path, "utf8").replace(/^\uFEFF/, "") : "";
-  if (text.includes("\0") || text.includes("\uFFFD")) throw new CommandError(`${path} must be saved as UTF-8`, EXIT.usage);
+/** The text of a file with its last line terminated; empty if there is no file. @throws CommandError */
+export function readLines(path: string): string {
+  if (!existsSync(path)) return "";
+  const text = decodeKeepingLineEnds(readFileSync(path), (why) => new CommandError(`${path} ${why}`, EXIT.usage));
   return text === "" || text.endsWith("\n") ? text : text + lineEnding(text);
 }
 
-function lineEnding(text: string): string {
+/** The line end that a text uses. */
+export function lineEnding(text: string): string {
   return text.includes("\r\n") ? "\r\n" : "\n";
 }

@@ -3,7 +3,7 @@ import { isQuorateError } from "../../../../core/errors.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 /** What follows the file's name in the messages that quote none of its contents. */
-const WITHOUT_CONTENTS = /^ (has an unsupported format|has no values for|has several stores|is a directory|is in UTF-32)/;
+const WITHOUT_CONTENTS = /^ (has an unsupported format|has no values for|has several stores|is a directory|is not UTF-8 text)/;
 
 /** Adds the advice on how to see what was left out. */
 export function redacted(problem: string): string {

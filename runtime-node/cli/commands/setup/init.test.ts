@@ -31,10 +31,18 @@ test("init worker does not make npm look for quorate in the registry", async () 
 
 test.each([
   [undefined, ".dev.vars*\n.wrangler\nnode_modules\n"],
-  ["/node_modules/\r\ndist", "/node_modules/\r\ndist\n.dev.vars*\n.wrangler\n"],
+  ["/node_modules/\r\ndist", "/node_modules/\r\ndist\r\n.dev.vars*\r\n.wrangler\r\n"],
 ])("init worker keeps secrets out of Git, given the .gitignore %j", async (before, after) => {
   const directory = tempDir("init");
   if (before !== undefined) writeFileSync(join(directory, ".gitignore"), before);
   await runCommand(process.execPath, [QUORATE_SCRIPT, "init", "worker", directory]);
   expect(readFileSync(join(directory, ".gitignore"), "utf8")).toBe(after);
+});
+
+test("init worker writes nothing beside a .gitignore in UTF-16", async () => {
+  const directory = tempDir("init");
+  writeFileSync(join(directory, ".gitignore"), "\ufeffdist\r\n", "utf16le");
+  const done = await runCommand(process.execPath, [QUORATE_SCRIPT, "init", "worker", directory]);
+  expect(done.stderr).toContain(".gitignore is not UTF-8 text");
+  expect(readdirSync(directory)).toEqual([".gitignore"]);
 });

@@ -1,11 +1,12 @@
 /** `quorate init`: scaffolds a project. */
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import type { Command } from "commander";
 import { makeFolder } from "../../../make-folder.ts";
 import { packageVersion } from "../../../package-version.ts";
 import { newCommand, reportErrors } from "../../client-command.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
+import { lineEnding, readLines } from "../auth/env-file.ts";
 
 export function command(): Command {
   const group = newCommand("init", "scaffold a new project", ["init worker", "init worker shop"]);
@@ -35,12 +36,14 @@ function initWorker(directory: string): void {
       `nothing was written, because ${present.join(" and ")} ${present.length > 1 ? "exist" : "exists"} already`,
       EXIT.usage,
     );
+  const gitignore = join(directory, ".gitignore");
+  const ignored = readLines(gitignore); // fails before anything is written
   for (const [path, text] of files) {
     makeFolder(dirname(join(directory, path)));
     writeFileSync(join(directory, path), text);
     console.log(`wrote ${join(directory, path)}`);
   }
-  extendGitignore(join(directory, ".gitignore"));
+  extendGitignore(gitignore, ignored);
   printNextSteps(directory, hasPackage);
 }
 
@@ -66,13 +69,12 @@ function printNextSteps(directory: string, hasPackage: boolean): void {
 /** Wrangler reads secrets from `.dev.vars` or `.dev.vars.ENVIRONMENT`, and keeps the local store in `.wrangler`. */
 const IGNORED = [".dev.vars*", ".wrangler", "node_modules"];
 
-/** Adds the patterns that the file lacks, and creates it if necessary. */
-function extendGitignore(path: string): void {
-  const text = existsSync(path) ? readFileSync(path, "utf8") : "";
+/** Adds the patterns that the file lacks, and creates it if necessary. @param text its present lines */
+function extendGitignore(path: string, text: string): void {
   const lines = text.split("\n").map((line) => line.trim().replace(/^\/|\/$/g, ""));
   const missing = IGNORED.filter((pattern) => !lines.includes(pattern));
   if (missing.length === 0) return;
-  appendFileSync(path, `${text === "" || text.endsWith("\n") ? "" : "\n"}${missing.join("\n")}\n`);
+  writeFileSync(path, text + missing.map((pattern) => pattern + lineEnding(text)).join(""));
   console.log(`${text === "" ? "wrote" : "extended"} ${path}`);
 }
 
