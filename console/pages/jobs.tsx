@@ -42,7 +42,7 @@ export function Jobs({ rest }: { readonly rest: string }) {
 const problemOf = ({ target, schedule, subscription }: JobSummary): string | null =>
   target.problem ?? schedule?.problem ?? subscription?.problem ?? null;
 
-const hasFailed = (job: JobSummary): boolean => job.state.dead > 0 || (job.retrying ?? 0) > 0 || problemOf(job) !== null;
+const hasFailed = (job: JobSummary): boolean => job.counts.dead > 0 || job.counts.retrying > 0 || problemOf(job) !== null;
 
 function AllJobs() {
   const polled = usePoll(readJobs, QUEUE_POLL_MS);
@@ -69,7 +69,7 @@ function AllJobs() {
 }
 
 function Row({ job }: { readonly job: JobSummary }) {
-  const { target, schedule, subscription, state, retrying, lastAttempt, nextMs } = job;
+  const { target, schedule, subscription, counts, lastAttempt, nextMs } = job;
   const problem = problemOf(job);
   const isStopped = target.paused || (target.problem !== null && target.failingSince === undefined);
   return (
@@ -79,7 +79,7 @@ function Row({ job }: { readonly job: JobSummary }) {
           <Name text={jobName(target.queue)} />
         </Link>{" "}
         {(target.paused || schedule?.paused === true) && <span class="tag warn">paused</span>}{" "}
-        {state.inFlight > 0 && <span class="tag">{state.inFlight} running</span>}
+        {counts.inFlight > 0 && <span class="tag">{counts.inFlight} running</span>}
         {problem !== null && (
           <small>
             <Name text={problem} />
@@ -88,16 +88,16 @@ function Row({ job }: { readonly job: JobSummary }) {
       </th>
       <td>{schedule ? <Recurrence schedule={schedule} /> : subscription ? <Source of={subscription} /> : "enqueue"}</td>
       <td>{lastAttempt ? <PastRun at={lastAttempt.at} outcome={outcomeOf(lastAttempt)} /> : "none recorded"}</td>
-      <td>{isStopped ? "–" : state.visible > 0 ? "due" : <NextRun ms={nextMs} />}</td>
-      <Count value={state.visible + Math.max(0, state.delayed - (retrying ?? 0))} />
-      <Count value={retrying} tone="warn" />
-      <Count value={state.dead} tone="bad" />
+      <td>{isStopped ? "–" : counts.visible > 0 ? "due" : <NextRun ms={nextMs} />}</td>
+      <Count value={counts.visible + Math.max(0, counts.delayed - counts.retrying)} />
+      <Count value={counts.retrying} tone="warn" />
+      <Count value={counts.dead} tone="bad" />
     </tr>
   );
 }
 
-function Count({ value, tone }: { readonly value: number | undefined; readonly tone?: "warn" | "bad" }) {
-  const text = value?.toLocaleString("en") ?? "unknown";
+function Count({ value, tone }: { readonly value: number; readonly tone?: "warn" | "bad" }) {
+  const text = value.toLocaleString("en");
   return <td class="number">{tone && value ? <span class={`tag ${tone}`}>{text}</span> : text}</td>;
 }
 

@@ -1,15 +1,12 @@
 /** Reads jobs. The store has no record of a job: it is a queue with a push target, and a schedule or subscription of the same name. */
 import type { Subscription, TargetAttempt, TargetState } from "../../../client/client.ts";
+import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { send } from "../../api.ts";
-import type { Message } from "./messages.ts";
-import { type QueueState, countRetries, getQueue, unlessUnknown } from "./queue-states.ts";
 import type { Schedule } from "./schedule-table.tsx";
 
 /** Prefix of the queues of a set of jobs without a name. */
 const DEFAULT_PREFIX = "jobs.";
-/** Jobs that are read at once. With more, requests would time out while they wait for one of the browser's connections. */
-const PARALLEL = 4;
 
 /** What starts a job, besides `enqueue`. */
 export interface JobTrigger {
@@ -17,13 +14,14 @@ export interface JobTrigger {
   readonly subscription: Subscription | undefined;
 }
 
+interface TargetDetails {
+  readonly counts: NonNullable<ReplyOf<"GET /v1/targets">[number]["counts"]>;
+  readonly lastAttempt?: TargetAttempt | undefined;
+}
+
 /** A row in the list of jobs. */
-export interface JobSummary extends JobTrigger {
+export interface JobSummary extends JobTrigger, TargetDetails {
   readonly target: TargetState;
-  readonly state: QueueState;
-  /** undefined if unknown. */
-  readonly retrying: number | undefined;
-  readonly lastAttempt: TargetAttempt | undefined;
   /** The next time of its schedule or of a delayed message, in milliseconds since 1970. */
   readonly nextMs: number | null;
 }
@@ -41,11 +39,12 @@ async function list<T>(kind: string, signal?: AbortSignal): Promise<readonly T[]
   }
 }
 
-/** The push targets of jobs. Those that an SDK before 0.5 has declared have no protocol. @throws QuorateError */
+/** The targets that an SDK before 0.5 has declared have no protocol. */
+const isJob = ({ protocol, queue }: TargetState): boolean => protocol === "jobs" || queue.startsWith(DEFAULT_PREFIX);
+
+/** The push targets of jobs. @throws QuorateError */
 export async function listJobTargets(signal?: AbortSignal): Promise<readonly TargetState[]> {
-  return (await list<TargetState>("targets", signal)).filter(
-    ({ protocol, queue }) => protocol === "jobs" || queue.startsWith(DEFAULT_PREFIX),
-  );
+  return (await list<TargetState>("targets", signal)).filter(isJob);
 }
 
 /** @returns a function that finds the trigger of a job by its queue @throws QuorateError */
@@ -59,23 +58,12 @@ export async function readTriggers(signal: AbortSignal): Promise<(queue: string)
 
 /** Reads all jobs that the user may read. @throws QuorateError */
 export async function readJobs(signal: AbortSignal): Promise<readonly JobSummary[]> {
-  const targets = await listJobTargets(signal);
+  const targets = (await list<TargetState & TargetDetails>("targets?details=true", signal)).filter(isJob);
   if (targets.length === 0) return [];
   const triggerOf = await readTriggers(signal);
-  const jobs: JobSummary[] = [];
-  for (let at = 0; at < targets.length; at += PARALLEL)
-    jobs.push(...(await Promise.all(targets.slice(at, at + PARALLEL).map((one) => readJob(one, triggerOf(one.queue), signal)))));
-  return jobs;
-}
-
-async function readJob(target: TargetState, trigger: JobTrigger, signal: AbortSignal): Promise<JobSummary> {
-  const read = <T>(path: string): Promise<T> => send<T>(getQueue(encodeURIComponent(target.queue) + path), signal);
-  const state = await read<QueueState>("");
-  const [retrying, attempts, delayed] = await Promise.all([
-    countRetries(target.queue, state, signal),
-    read<readonly TargetAttempt[]>("/target/attempts").catch(unlessUnknown),
-    state.delayed === 0 ? undefined : read<readonly Message[]>("/delayed?limit=1").catch(unlessUnknown),
-  ]);
-  const nextMs = Math.min(trigger.schedule?.next ?? Infinity, delayed?.[0]?.dueAtMs ?? Infinity);
-  return { ...trigger, target, state, retrying, lastAttempt: attempts?.[0], nextMs: nextMs === Infinity ? null : nextMs };
+  return targets.map(({ counts, lastAttempt, ...target }) => {
+    const trigger = triggerOf(target.queue);
+    const nextMs = Math.min(trigger.schedule?.next ?? Infinity, counts.nextDueAtMs ?? Infinity);
+    return { ...trigger, target, counts, lastAttempt, nextMs: nextMs === Infinity ? null : nextMs };
+  });
 }

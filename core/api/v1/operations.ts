@@ -16,7 +16,7 @@ import { limitSubjectOperations } from "./operations/limit-subjects.ts";
 import { lockOperations } from "./operations/locks/locks.ts";
 import { poolOperations } from "./operations/registry/pools.ts";
 import { limitDeletion, queueDeletion, semaphoreDeletion, topicDeletion } from "./operations/recipe-deletions.ts";
-import { namesOperation } from "./operations/recipe-names.ts";
+import { namesOperation, queueNames } from "./operations/recipe-names.ts";
 import { registrationOperations } from "./operations/registry/registrations.ts";
 import { revisionOperations } from "./history/revisions.ts";
 import { roleOperations } from "./operations/roles.ts";
@@ -73,7 +73,7 @@ const GROUPS = [
   [namesOperation("counters")],
   queueOperations,
   [queueDeletion],
-  [namesOperation("queues")],
+  [queueNames],
   targetOperations,
   scheduleOperations,
   subscriptionOperations,

@@ -25,6 +25,8 @@ import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readO
 import { refuseUnknown } from "../unknown-options.ts";
 
 const REDRIVE_PAGE = 16;
+/** Pages grow to this size while their messages do not match. */
+const SCAN_PAGE = 256;
 /** Delayed messages are ordered by their due time. Of those that are due, this many are searched for the oldest. */
 const DUE_KEYS_MAX = 16;
 
@@ -173,18 +175,44 @@ export interface DelayedMessage extends Omit<Peeked, "reason"> {
 export async function delayedMessages(
   context: RecipeContext,
   name: string,
-  options: ReadOptions & { limit: number },
+  options: PageOptions & { limit: number },
 ): Promise<DelayedMessage[]> {
   const delayed = (await notYetDue(context, name, STATE.delayed, () => true, options)).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
     return { id, deliveries, body: value, priority: Number(prioritySegment(key)), dueAtMs: Number(dueSegment(key)) };
   });
-  const retrying = (await notYetDue(context, name, STATE.inFlight, isBackoff, options)).map(({ key, value }) => {
+  const retrying = (await nextBackoffs(context, name, options)).map(({ key, value }) => {
     const { id, deliveries } = itemIn(key)!;
     const { held, body } = heldIn(value);
     return { id, deliveries, body, priority: held.priority, dueAtMs: Number(deadlineSegment(key)) };
   });
   return [...delayed, ...retrying].toSorted((a, b) => a.dueAtMs - b.dueAtMs).slice(0, options.limit);
+}
+
+/** Reads the first messages that block their group until a retry. The keys of the groups name them, so no other in flight is read. */
+async function nextBackoffs(
+  context: RecipeContext,
+  name: string,
+  { limit, ...options }: PageOptions & { limit: number },
+): Promise<KeyValue[]> {
+  const { bytesMax = Infinity, ...unlimited } = options;
+  const groups = await readKeys(context, readOf(keysUnder(queueKey(name, PART.groups)), { skipCount: true }), unlimited);
+  const { end: now } = dueIn(name, STATE.inFlight, context.host);
+  const starts = groups.kvs.flatMap(({ value }) => {
+    const [id, due] = value.split(" ");
+    return due === undefined ? [] : [queueKey(name, `${STATE.inFlight}${due}/${id}`)];
+  });
+  const found: KeyValue[] = [];
+  let bytes = 0;
+  for (const key of starts.filter((start) => start >= now).sort()) {
+    // "$" sorts after the "!" or "#" that follows an ID. The first read has brought this member up to date.
+    const message = readOf({ key, end: `${key}$` as Bytes }, { limit: 1, skipCount: true });
+    const [kv] = (await readKeys(context, message, { ...unlimited, serializable: true, minRevision: groups.revision })).kvs;
+    if (kv === undefined || !isItem(kv) || !isBackoff(kv)) continue;
+    if ((bytes += kv.value.length) > bytesMax && found.length > 0) break;
+    if (found.push(kv) === limit) break;
+  }
+  return found;
 }
 
 const isBackoff = ({ value }: KeyValue): boolean => heldIn(value).held.backoff === true;
@@ -199,12 +227,12 @@ async function notYetDue(
 ): Promise<KeyValue[]> {
   const { end: now } = dueIn(name, statePrefix, context.host);
   const found: KeyValue[] = [];
-  for (let key = now; ;) {
-    const page = readOf({ key, end: keysUnder(queueKey(name, statePrefix)).end }, { limit, skipCount: true });
+  for (let [key, size] = [now, limit]; ; size = Math.max(size, Math.min(2 * size, SCAN_PAGE))) {
+    const page = readOf({ key, end: keysUnder(queueKey(name, statePrefix)).end }, { limit: size, skipCount: true });
     const { kvs, more } = await readKeys(context, page, options);
     found.push(...kvs.filter((kv) => isItem(kv) && matches(kv)));
     // A short page has reached the member's limit of bytes.
-    if (!more || found.length >= limit || (kvs.length < limit && found.length > 0)) return found;
+    if (!more || found.length >= limit || (kvs.length < size && found.length > 0)) return found;
     key = successor(kvs.at(-1)!.key);
   }
 }

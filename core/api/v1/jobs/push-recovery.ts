@@ -1,4 +1,5 @@
 /** Finds the messages that must not wait for their time: retries that an outage has caused, and attempts of a leader that has failed. */
+import { QUEUES_PREFIX } from "../../../recipes/push/target-keys.ts";
 import { toVisible } from "../../../recipes/queues/queue-due.ts";
 import { freed } from "../../../recipes/queues/queue-flight.ts";
 import {
@@ -6,17 +7,17 @@ import {
   STATE,
   type TimedState,
   backoffEnd,
-  deadlineSegment,
-  dueSegment,
   groupKey,
   heldIn,
   isInFlightKey,
   itemIn,
+  parseTime,
   queueKey,
   timeDigits,
 } from "../../../recipes/queues/queue-keys.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import type { KeyValue, TxnRequest } from "../../../store/command.ts";
+import type { StoreView } from "../../../store/store-view.ts";
 import { readKey, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 
@@ -34,21 +35,21 @@ export interface Search {
   readonly matches: (kv: KeyValue) => boolean;
 }
 
-/** Yields the keys of messages that have been delivered before, from this member's data. */
-async function* search(services: V1Services, state: TimedState, options: Search): AsyncGenerator<KeyValue> {
+/** Yields pages of matching keys, from this member's data. */
+async function* search(services: V1Services, state: TimedState, options: Search): AsyncGenerator<KeyValue[]> {
   const { queue, fromMs, toMs, matches } = options;
   const range = { key: queueKey(queue, state + timeDigits(fromMs)), end: queueKey(queue, state + timeDigits(toMs + 1)) };
-  for await (const { kvs } of scanKeys(services, range, { limit: PAGE_KEYS, keysOnly: true })) {
-    for (const kv of kvs) if (matches(kv) && itemIn(kv.key)?.deliveries) yield kv;
-  }
+  for await (const { kvs } of scanKeys(services, range, { limit: PAGE_KEYS, keysOnly: true })) yield kvs.filter(matches);
 }
 
 /** Returns the messages that were taken to be pushed, without their values. */
 export async function findPushed(services: V1Services, options: Search): Promise<Pick<KeyValue, "key" | "modRevision">[]> {
   const found = [];
-  for await (const { key, modRevision } of search(services, STATE.inFlight, options)) {
-    const kv = readKey(services.member.store, key);
-    if (kv !== undefined && heldIn(kv.value).held.consumer === CONSUMER) found.push({ key, modRevision });
+  for await (const page of search(services, STATE.inFlight, options)) {
+    for (const { key, modRevision } of page) {
+      const kv = itemIn(key)?.deliveries ? readKey(services.member.store, key) : undefined;
+      if (kv !== undefined && heldIn(kv.value).held.consumer === CONSUMER) found.push({ key, modRevision });
+    }
   }
   return found;
 }
@@ -59,15 +60,23 @@ export interface RetryKey extends Pick<KeyValue, "key" | "modRevision"> {
   readonly dueMs: number;
 }
 
-/** Yields the messages that wait for a retry, without reading their bodies. */
-export async function* findRetryKeys(services: V1Services, options: Search): AsyncGenerator<RetryKey, undefined> {
-  for await (const { key, modRevision } of search(services, STATE.delayed, options))
-    yield { key, modRevision, item: itemIn(key)!, dueMs: Number(dueSegment(key)) };
-  for await (const { key, modRevision } of search(services, STATE.inFlight, options)) {
-    const [item, due] = [itemIn(key)!, deadlineSegment(key)];
-    const group = item.group === null ? undefined : readKey(services.member.store, groupKey(options.queue, item.group));
-    if (group !== undefined && backoffEnd(group) === due) yield { key, modRevision, item, dueMs: Number(due) };
+/** Yields pages of the messages that wait for a retry, without reading their bodies. */
+export async function* findRetryKeys(services: V1Services, options: Search): AsyncGenerator<RetryKey[], undefined> {
+  for (const state of [STATE.delayed, STATE.inFlight]) {
+    for await (const page of search(services, state, options))
+      yield page.map((kv) => retryAt(services.member.store, options.queue, kv)).filter((retry) => retry !== undefined);
   }
+}
+
+/** Returns undefined unless the key is that of a message that has been delivered, and is delayed or blocks its group until a retry. */
+export function retryAt(store: StoreView, queue: string, { key, modRevision }: KeyValue): RetryKey | undefined {
+  const item = itemIn(key);
+  if (!item?.deliveries) return undefined;
+  const rest = key.slice(key.indexOf("/", QUEUES_PREFIX.length) + 1);
+  const retry = { key, modRevision, item, dueMs: parseTime(rest) };
+  if (rest.startsWith(STATE.delayed)) return retry;
+  const group = item.group !== null && rest.startsWith(STATE.inFlight) ? readKey(store, groupKey(queue, item.group)) : undefined;
+  return group !== undefined && Number(backoffEnd(group)) === retry.dueMs ? retry : undefined;
 }
 
 export interface WaitingRetry {
@@ -84,11 +93,13 @@ export interface WaitingRetry {
  */
 export async function* findRetries(services: V1Services, options: Search, isFree: boolean): AsyncGenerator<WaitingRetry, undefined> {
   const { queue } = options;
-  for await (const { key, modRevision, item, dueMs } of findRetryKeys(services, options)) {
-    const kv = readKey(services.member.store, key);
-    if (kv === undefined) continue;
-    const visible = toVisible(queue, kv, { ...item, deliveries: item.deliveries - (isFree ? 1 : 0) });
-    const move = [...(isInFlightKey(key) ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible.key, visible.value)];
-    yield { id: item.id, dueMs, bodyBytes: visible.value.length, release: txnOf([modifiedAt(key, modRevision)], move) };
+  for await (const page of findRetryKeys(services, options)) {
+    for (const { key, modRevision, item, dueMs } of page) {
+      const kv = readKey(services.member.store, key);
+      if (kv === undefined) continue;
+      const visible = toVisible(queue, kv, { ...item, deliveries: item.deliveries - (isFree ? 1 : 0) });
+      const move = [...(isInFlightKey(key) ? freed(queue, key) : [deleteOp(oneKey(key))]), putOp(visible.key, visible.value)];
+      yield { id: item.id, dueMs, bodyBytes: visible.value.length, release: txnOf([modifiedAt(key, modRevision)], move) };
+    }
   }
 }

@@ -8,11 +8,14 @@ import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import { KINDS } from "../../../tokens/verbs.ts";
-import { operation } from "../framework/operation.ts";
+import { flagParam } from "../framework/fields.ts";
+import { type Call, operation } from "../framework/operation.ts";
 import { readableParts } from "../framework/readable-keys.ts";
 import { json } from "../framework/reply.ts";
 import { GROUPS, type GroupName } from "./operation-groups.ts";
+import { countsOf, countsOut } from "./queues/queue-counts.ts";
 
+const DESCRIPTION = "A name is listed while it has any keys in the store.";
 const NAMES_MAX = 1_000;
 /** Number of names that are looked up without letting other requests run. */
 const NAMES_AT_ONCE = 100;
@@ -29,30 +32,53 @@ const namesOut = z.object({
 
 /** The operation that lists the names of a kind. @param what the kind in a sentence */
 export function namesOperation<const Kind extends GroupName>(kind: Kind, what: string = kind) {
-  const prefix = kindPrefix(KINDS[kind]!.at);
   return operation("GET", `/v1/${kind}` as const, () => ({
     group: GROUPS[kind],
     summary: `Returns the names of the ${what} that the caller may read.`,
-    description: "A name is listed while it has any keys in the store.",
+    description: DESCRIPTION,
     query,
     replies: { 200: { description: "A page of names.", schema: namesOut } },
-    handle: async (call) => {
-      const { after, limit } = call.query;
-      const { member, scheduler } = call.services;
-      let segment: string | undefined = after === undefined ? "" : segmentOf(after, "after");
-      const parts = await readableParts(call, keysUnder(prefix));
-      const names: string[] = [];
-      for (let count = 1; names.length <= limit; count++) {
-        segment = segmentAfter(member.store, parts, prefix, segment);
-        if (segment === undefined) break;
-        // A key that was written by hand may belong to no name.
-        const name = queueOfSegment(segment);
-        if (name !== undefined) names.push(name);
-        if (count % NAMES_AT_ONCE === 0) await scheduler.pause();
-      }
-      return json(200, { names: names.slice(0, limit), more: names.length > limit });
-    },
+    handle: async (call) => json(200, await listNames(call, kind)),
   }));
+}
+
+/** Lists the names of queues, and optionally their counts. */
+export const queueNames = operation("GET", "/v1/queues", () => ({
+  group: GROUPS.queues,
+  summary: "Returns the names of the queues that the caller may read.",
+  description: DESCRIPTION,
+  query: query.extend({ details: flagParam.describe("Also return the numbers of messages of each queue.") }),
+  replies: {
+    200: {
+      description: "A page of names.",
+      schema: namesOut.extend({ details: z.array(countsOut).optional().describe("If requested: one for each name.") }),
+    },
+  },
+  handle: async (call) => {
+    const page = await listNames(call, "queues");
+    if (!call.query.details) return json(200, page);
+    const details = [];
+    for (const name of page.names) details.push(await countsOf(call, name));
+    return json(200, { ...page, details });
+  },
+}));
+
+async function listNames(call: Call<unknown, z.output<typeof query>>, kind: GroupName): Promise<z.infer<typeof namesOut>> {
+  const prefix = kindPrefix(KINDS[kind]!.at);
+  const { after, limit } = call.query;
+  const { member, scheduler } = call.services;
+  let segment: string | undefined = after === undefined ? "" : segmentOf(after, "after");
+  const parts = await readableParts(call, keysUnder(prefix));
+  const names: string[] = [];
+  for (let count = 1; names.length <= limit; count++) {
+    segment = segmentAfter(member.store, parts, prefix, segment);
+    if (segment === undefined) break;
+    // A key that was written by hand may belong to no name.
+    const name = queueOfSegment(segment);
+    if (name !== undefined) names.push(name);
+    if (count % NAMES_AT_ONCE === 0) await scheduler.pause();
+  }
+  return { names: names.slice(0, limit), more: names.length > limit };
 }
 
 /** The next segment under a prefix that has a key in the readable parts. Reads a few keys, however many each name has. */

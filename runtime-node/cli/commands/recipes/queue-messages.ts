@@ -12,10 +12,12 @@ import {
   runRetries,
   runRetry,
 } from "../../../../client/queues/queue-messages.ts";
+import { serverOf } from "../../../../client/operations/operation.ts";
 import { getTarget } from "../../../../client/push/target.ts";
+import { callOf, pathWith } from "../../../../client/wire/calls.ts";
 import { bytesMessage } from "../../../../client/wire/v1-messages.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
-import { isQuorateError } from "../../../../core/errors.ts";
+import { isQuorateError, isReason } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
@@ -26,6 +28,8 @@ import { shownLine, shownRows } from "./target-output.ts";
 
 /** Length of a body in a row. JSON output has all of it. */
 const PREVIEW_CHARS = 80;
+/** Few enough that a busy member counts them well within the timeout of a call. */
+const QUEUES_PER_PAGE = 250;
 
 interface ListFlags {
   readonly limit: string;
@@ -91,17 +95,36 @@ function list(): Command {
 
 function queues(): Command {
   return onCluster(newCommand("list", "list the queues with their numbers of messages"), async ({ cluster, print }) => {
-    const client = cluster.client();
     const all: Record<string, string | number>[] = [];
-    for await (const name of listQueues(client)) {
-      const { visible, delayed, inFlight, dead } = await queueState(client, name);
-      all.push({ name, visible, delayed, retrying: delayed === 0 ? 0 : await countRetries(client, name), inFlight, dead });
-    }
+    for await (const { name, visible, delayed, retrying, inFlight, dead } of countedQueues(cluster.client()))
+      all.push({ name, visible, delayed, retrying, inFlight, dead });
     const heads = ["NAME", "VISIBLE", "DELAYED", "RETRYING", "IN FLIGHT", "DEAD"];
     const rows = all.map((one) => Object.values(one).map(String));
     const labelled = all.map(({ name, ...counts }) => [String(name), ...Object.entries(counts).map((entry) => entry.join("="))]);
     print.show({ ...shownRows(heads, labelled, all), table: () => ({ heads, rows }) });
   });
+}
+
+type QueueCounts = Readonly<Record<"visible" | "delayed" | "retrying" | "inFlight" | "dead", number>>;
+
+async function* countedQueues(client: RecipeContext): AsyncGenerator<QueueCounts & { readonly name: string }> {
+  let after: string | undefined;
+  try {
+    do {
+      const path = pathWith("/v1/queues", { after, limit: QUEUES_PER_PAGE, details: true });
+      const call = callOf<{ names: string[]; details: QueueCounts[]; more: boolean }>("GET", path, "details");
+      const { names, details, more } = await serverOf(client, "listing queues").call(call);
+      yield* names.map((name, at) => ({ name, ...details[at]! }));
+      after = more ? names.at(-1) : undefined;
+    } while (after !== undefined);
+  } catch (error) {
+    // A member before 0.11 has to be asked about each queue.
+    if (after !== undefined || !isReason(error, "badField") || error.details["field"] !== "details") throw error;
+    for await (const name of listQueues(client)) {
+      const state = await queueState(client, name);
+      yield { name, ...state, retrying: state.delayed === 0 ? 0 : await countRetries(client, name) };
+    }
+  }
 }
 
 function retries(): Command {

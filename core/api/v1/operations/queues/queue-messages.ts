@@ -153,7 +153,7 @@ const retryCount = operation("GET", `${PATH}/retries/count`, () => ({
   summary: "Returns how many of the delayed messages wait for a retry.",
   params,
   replies: { 200: { description: "Number of messages.", schema: countOut } },
-  handle: async (call) => json(200, { count: await countRetries(call) }),
+  handle: async (call) => json(200, { count: await countRetries(call, call.params.name) }),
 }));
 
 const retryAll = operation("POST", `${PATH}/retries/run`, () => ({

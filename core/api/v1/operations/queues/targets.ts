@@ -12,11 +12,12 @@ import { afterWrite, commit } from "../../../../recipes/retry.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { scanKeys } from "../../../read-keys.ts";
-import { durationField, nameParam } from "../../framework/fields.ts";
+import { durationField, flagParam, nameParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { checkRoute } from "../../jobs/push-attempt.ts";
-import { attemptOut, readAttempts, removeFailures } from "../../jobs/push-log.ts";
+import { type AttemptRecord, attemptOut, readAttempts, removeFailures } from "../../jobs/push-log.ts";
+import { countsOf, countsOut } from "./queue-counts.ts";
 import { planTargetOf, readableSecrets, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -24,6 +25,8 @@ const params = z.object({ name: nameParam });
 const PATH = "/v1/queues/{name}/target";
 const NO_STORE = { "cache-control": "no-store" };
 const LIST_PAGE_KEYS = 200;
+/** The attempts of a busy target take about a millisecond to parse. */
+const DETAILS_AT_ONCE = 4;
 
 type Named = Call<{ readonly name: string }>;
 
@@ -84,13 +87,14 @@ const attempts = operation("GET", `${PATH}/attempts`, () => ({
   summary: "Returns the last 50 successful and the last 50 failed attempts of a target, newest first.",
   params,
   replies: { 200: { description: "The attempts.", schema: z.array(attemptOut) } },
-  handle: async (call) => {
-    const target = await existing(call);
-    const all = readAttempts(call.services.member.store, target);
-    const isManager = readableSecrets(call.member.store, target.queue) !== undefined;
-    return json(200, isManager ? all : all.map(({ response: _, ...rest }) => rest), undefined, NO_STORE);
-  },
+  handle: async (call) => json(200, attemptsFor(call, await existing(call)), undefined, NO_STORE),
 }));
+
+function attemptsFor({ services, member }: Call, target: TargetState): AttemptRecord[] {
+  const all = readAttempts(services.member.store, target);
+  const isManager = readableSecrets(member.store, target.queue) !== undefined;
+  return isManager ? all : all.map(({ response: _, ...rest }) => rest);
+}
 
 const checkOut = z.object({
   ready: z.boolean().describe("Whether the route has accepted the signature, and could run the job."),
@@ -126,16 +130,27 @@ const check = operation("GET", `${PATH}/check`, () => ({
   },
 }));
 
+const listedOut = targetOut.extend({
+  counts: countsOut.optional().describe("With `details`: the messages of its queue."),
+  lastAttempt: attemptOut.optional().describe("With `details`, if one is recorded."),
+});
+
 const list = operation("GET", "/v1/targets", () => ({
   group: GROUPS.queues,
   summary: "Returns the targets of all queues that the caller may read.",
-  replies: { 200: { description: "The targets.", schema: z.array(targetOut) } },
-  handle: async ({ context, member, services, signal }) => {
+  query: z.object({ details: flagParam.describe("Also return the numbers of messages and the last attempt of each.") }),
+  replies: { 200: { description: "The targets.", schema: z.array(listedOut) } },
+  handle: async (call) => {
+    const { query, context, member, services, signal } = call;
     await commit(context, txnOf([], []), { signal }); // requires a user, and waits until the member is up to date
-    const targets: z.infer<typeof targetOut>[] = [];
+    const targets: z.infer<typeof listedOut>[] = [];
     for await (const { kvs } of scanKeys(services, SECRETS, { limit: LIST_PAGE_KEYS, keysOnly: true })) {
       const found = kvs.flatMap(({ key }) => queueOfSecrets(key) ?? []).flatMap((queue) => readableTarget(member.store, queue) ?? []);
-      targets.push(...found.map((target) => targetToJson(services, target, member.store)));
+      for (const target of found) {
+        const details = query.details ? { counts: await countsOf(call, target.queue), lastAttempt: attemptsFor(call, target)[0] } : {};
+        targets.push({ ...targetToJson(services, target, member.store), ...details });
+        if (query.details && targets.length % DETAILS_AT_ONCE === 0) await services.scheduler.pause();
+      }
     }
     return json(200, targets);
   },

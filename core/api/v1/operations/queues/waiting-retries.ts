@@ -1,4 +1,5 @@
 /** Counts, lists and releases the messages that wait for a retry. Unlike those that were added with a delay, they have been delivered. */
+import type { ReadOptions } from "../../../../recipes/client-port.ts";
 import { MOVED_BYTES_MAX, toVisible } from "../../../../recipes/queues/queue-due.ts";
 import { itemIn, prioritySegment, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { DELAY_MS_MAX } from "../../../../recipes/queues/queue-settings.ts";
@@ -9,26 +10,25 @@ import type { KeyValue, TxnRequest } from "../../../../store/command.ts";
 import { readKey } from "../../../read-keys.ts";
 import { PAGE_BYTES_MAX } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
-import { type RetryKey, type Search, findRetries, findRetryKeys } from "../../jobs/push-recovery.ts";
+import { type RetryKey, type Search, findRetries } from "../../jobs/push-recovery.ts";
+import { forEachRetry } from "./retry-keys.ts";
 
 /** Maximum number of concurrent writes. */
 const RELEASES_MAX = 100;
 
 type QueueCall = Call<{ readonly name: string; readonly id?: string }>;
 
-/** Checks that the caller may read the queue, and waits until this member is up to date. */
-async function beginSearch({ params: { name, id }, context, services, signal }: QueueCall): Promise<Search> {
-  await readKeys(context, readOf(keysUnder(queueKey(name, "")), { limit: 1, keysOnly: true, skipCount: true }), { signal });
-  const [{ revision }, fromMs] = [services.member.store, services.host.clockMs() + 1];
-  // A message that fails again during the search must not be found twice.
-  const matches = ({ key, modRevision }: KeyValue): boolean => modRevision <= revision && (id === undefined || itemIn(key)?.id === id);
-  return { queue: name, fromMs, toMs: fromMs + DELAY_MS_MAX, matches };
+/** Checks that the caller may read the queue, and by default waits until this member is up to date. */
+async function beginSearch({ context, services, signal }: Call, queue: string, options?: ReadOptions): Promise<Omit<Search, "matches">> {
+  await readKeys(context, readOf(keysUnder(queueKey(queue, "")), { limit: 1, keysOnly: true, skipCount: true }), { ...options, signal });
+  const fromMs = services.host.clockMs() + 1;
+  return { queue, fromMs, toMs: fromMs + DELAY_MS_MAX };
 }
 
-/** Reads the keys of all delayed messages, but no body. */
-export async function countRetries(call: QueueCall): Promise<number> {
+/** Reads no body. */
+export async function countRetries(call: Call, queue: string, options?: ReadOptions): Promise<number> {
   let count = 0;
-  for await (const _ of findRetryKeys(call.services, await beginSearch(call))) count++;
+  await forEachRetry(call.services, await beginSearch(call, queue, options), () => count++);
   return count;
 }
 
@@ -36,9 +36,14 @@ export async function countRetries(call: QueueCall): Promise<number> {
 export async function listRetries(call: QueueCall, limit: number, after = ""): Promise<DelayedMessage[]> {
   const firstPage = (all: RetryKey[]): RetryKey[] => all.toSorted((a, b) => (a.item.id < b.item.id ? -1 : 1)).slice(0, limit);
   let found: RetryKey[] = [];
-  for await (const retry of findRetryKeys(call.services, await beginSearch(call))) {
-    if (retry.item.id > after && found.push(retry) > 2 * limit) found = firstPage(found);
-  }
+  /** The end of the best page so far. IDs consist of digits and dots. */
+  let before = "~";
+  await forEachRetry(call.services, await beginSearch(call, call.params.name), (retry) => {
+    const { id } = retry.item;
+    if (id >= before || id <= after || found.push(retry) <= 2 * limit) return;
+    found = firstPage(found);
+    before = found.at(-1)!.item.id;
+  });
   const messages: DelayedMessage[] = [];
   let bytes = 0;
   for (const { key, item, dueMs } of firstPage(found)) {
@@ -58,7 +63,12 @@ export async function listRetries(call: QueueCall, limit: number, after = ""): P
  * @returns their number
  */
 export async function releaseRetries(call: QueueCall): Promise<number> {
-  const { context, services, signal } = call;
+  const { params, context, services, signal } = call;
+  const search = await beginSearch(call, params.name);
+  const { revision } = services.member.store;
+  // A message that fails again during the search must not be found twice.
+  const matches = ({ key, modRevision }: KeyValue): boolean =>
+    modRevision <= revision && (params.id === undefined || itemIn(key)?.id === params.id);
   const batch: TxnRequest[] = [];
   let [count, bytes] = [0, 0];
   const flush = async (): Promise<void> => {
@@ -66,7 +76,7 @@ export async function releaseRetries(call: QueueCall): Promise<number> {
     count += results.filter(({ succeeded }) => succeeded).length;
     bytes = 0;
   };
-  for await (const { release, bodyBytes } of findRetries(services, await beginSearch(call), true)) {
+  for await (const { release, bodyBytes } of findRetries(services, { ...search, matches }, true)) {
     bytes += bodyBytes;
     if (batch.push(release) === RELEASES_MAX || bytes >= MOVED_BYTES_MAX) await flush();
   }
