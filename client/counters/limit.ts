@@ -12,7 +12,7 @@ import { runOperation } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
+import { withUnit } from "../../core/recipes/durations.ts";
 
 /** `until` limits retries, so a call whose deadline has already passed still gets this long. */
 const LAST_ATTEMPT_MS = 1_000;
@@ -33,8 +33,7 @@ export function takeFromLimit(context: RecipeContext, name: string, subject: str
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
     checkCount(n, "n");
     checkCount(reserve, "reserve");
-    if (rule !== undefined) rateOf(rule);
-    const given = rule && { limit: rule.limit, per: withUnit(milliseconds(rule.per, "per")), burst: rule.burst };
+    const given = rule && { limit: rule.limit, per: withUnit(rateOf(rule).perMs), burst: rule.burst };
     const path = `/v1/limits/${segmentOf(name)}/${segmentOf(subject, "subject").replace(/^\./, "%2E")}`;
     const call = callOf<Taken>("POST", pathWith(path, { n, reserve, ...given }), undefined, undefined, {
       ...alwaysRetried(context.host, idempotencyKey),

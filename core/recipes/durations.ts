@@ -30,9 +30,10 @@ export function parseDuration(text: string, defaultUnit?: Unit): number | undefi
   if (defaultUnit !== undefined && /^\d+(\.\d+)?$/.test(plain)) return Number(plain) * UNIT_MS[defaultUnit];
   let ms = 0;
   let parsed = 0;
-  for (const [term, amount, unit] of plain.matchAll(TERM)) {
-    ms += Number(amount) * UNIT_MS[unit as Unit];
-    parsed += term.length;
+  // `matchAll` would copy the expression, in each take of a rate limit. The last `exec` resets its position.
+  for (let term; (term = TERM.exec(plain));) {
+    ms += Number(term[1]) * UNIT_MS[term[2] as Unit];
+    parsed += term[0].length;
   }
   return parsed === plain.length ? ms : undefined;
 }

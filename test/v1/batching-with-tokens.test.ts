@@ -54,3 +54,33 @@ test("the history names the user and the token of combined takes", () =>
     const { store } = cluster.members[0]!;
     expect(store.origin(store.revision).author).toMatchObject({ user: APP, token: expect.stringMatching(/./) as string });
   }));
+
+describe("concurrent takes of different subjects", () => {
+  const takeAll = async (cluster: V1Cluster, takes: readonly (readonly [path: string, Headers])[]): Promise<number[]> => {
+    const replies = takes.map(([path, headers]) => cluster.request("POST", `/v1/limits/l/${path}`, undefined, headers)(0));
+    return (await Promise.all(replies)).map(({ status }) => status);
+  };
+
+  test("are each checked against their own token, also for their rule", () =>
+    V1Cluster.run(
+      async (cluster) => {
+        const issue = await prepare(cluster);
+        const tokens = [await issue(["limits:l:manage"]), await issue(ALLOW), await issue(["limits:other:take"])];
+        const takesWith = (query: string) => [0, 1, 2, 0, 1, 2].map((token, n) => [`user${n}${query}`, tokens[token]!] as const);
+        expect(await takeAll(cluster, takesWith(""))).toEqual([200, 200, 403, 200, 200, 403]);
+        expect(await takeAll(cluster, takesWith("?limit=5000&per=1h"))).toEqual([200, 403, 403, 200, 403, 403]);
+      },
+      { allow: ["limits:l:manage"] },
+    ));
+
+  test("are allowed or denied singly if a token has only some of their keys", () =>
+    V1Cluster.run(
+      async (cluster) => {
+        const issue = await prepare(cluster);
+        const token = await issue(["kv:/quorate/limits/l/a*:read,write", "kv:/quorate/limits/l/.rule:read"]);
+        const takes = ["ann", "bob", "abe", "cy"].map((subject) => [subject, token] as const);
+        expect(await takeAll(cluster, takes)).toEqual([200, 403, 200, 403]);
+      },
+      { allow: ["kv:/quorate/limits/l/*:read,write"] },
+    ));
+});

@@ -97,3 +97,71 @@ test("an incomplete rule in the query and impossible bounds are refused by name"
     const problems = await Promise.all(requests.map(async (deliver) => (await deliver(0)).json()));
     expect(problems).toMatchObject(["per", "limit", "limit", "min"].map((field) => ({ status: 400, field })));
   }));
+
+describe("concurrent decisions about different subjects", () => {
+  const take = (cluster: V1Cluster, subject: number | string, headers = {}, query = ""): Deliver =>
+    cluster.request("POST", `/v1/limits/api/user${subject}?limit=3&per=30d${query}`, undefined, headers);
+  const outcomes = (answers: readonly Answer[]): number[] =>
+    answers.map(({ status, body }) => (status === 200 ? body["remaining"]! : status));
+
+  test.each([
+    ["without a key", noKey],
+    ["with request IDs", requestId],
+  ])("%s take few log entries, and each subject keeps its own limit", (_, headersOf) =>
+    V1Cluster.run(async (cluster) => {
+      await deliverAll([take(cluster, 1, {}, "&n=3"), take(cluster, 2, {}, "&n=2")]);
+      const before = cluster.members[0]!.status().appliedIndex;
+      const answers = await deliverAll(upTo(200).map((n) => take(cluster, n, headersOf(n))));
+      expect(outcomes(answers)).toEqual(upTo(200).map((n) => [2, 429, 0][n] ?? 2));
+      expect(cluster.members[0]!.status().appliedIndex - before).toBeLessThan(10);
+      expect(outcomes(await deliverAll(upTo(4).map((n) => take(cluster, n))))).toEqual([1, 429, 429, 1]);
+    }),
+  );
+
+  test("count once if some are delivered again", () =>
+    V1Cluster.run(async (cluster) => {
+      const keyed = upTo(20).map((n) => take(cluster, n, requestId(n)));
+      await deliverAll(keyed.slice(0, 5));
+      const answers = await deliverAll([...keyed, ...keyed, take(cluster, 20)]);
+      expect(outcomes(answers)).toEqual(upTo(41).map(() => 2));
+      expect(outcomes(await deliverAll(upTo(21).map((n) => take(cluster, n))))).toEqual(upTo(21).map(() => 1));
+    }));
+
+  test("refuse only the second use of a request ID", () =>
+    V1Cluster.run(async (cluster) => {
+      const answers = await deliverAll([0, 1, 1, 3].map((id, n) => take(cluster, n, requestId(id))));
+      expect(answers.map(({ body }) => body["remaining"] ?? body["code"])).toEqual([2, 2, "key_reused", 2]);
+    }));
+
+  test("are not affected by a lost guard, an invalid amount or a malformed subject", () =>
+    V1Cluster.run(
+      async (cluster) => {
+        const invalid = await deliverAll([take(cluster, 0, {}, "&n=4"), take(cluster, 1), take(cluster, 2)]);
+        expect(invalid).toMatchObject([{ status: 400, body: { outcome: "none" } }, { status: 200 }, { status: 200 }]);
+        await cluster.request("PUT", "/v1/kv//quorate/limits/api/user3", "text")(0);
+        const others = [take(cluster, 1), take(cluster, 3), take(cluster, 4, { "quorate-guard": "gone@1" }), take(cluster, 5)];
+        expect(outcomes(await deliverAll(others))).toEqual([1, 409, 409, 2]);
+      },
+      { isOpen: true },
+    ));
+
+  test("allow exactly the burst while other members write the same subjects", () =>
+    V1Cluster.run(async (cluster) => {
+      cluster.stopForwarding();
+      const rounds = upTo(6).map((round) =>
+        deliverAll(
+          upTo(10).map((n) => take(cluster, n)),
+          round % 3,
+        ),
+      );
+      const answers = (await Promise.all(rounds)).map(outcomes);
+      for (const n of upTo(10)) expect(ascending(answers.map((round) => round[n]!))).toEqual([0, 1, 2, 429, 429, 429]);
+    }));
+
+  test("each keep their author", () =>
+    V1Cluster.run(async (cluster) => {
+      const replies = await Promise.all(upTo(4).map((n) => take(cluster, n, { "x-request-id": `r${n}` })(0)));
+      const authors = replies.map(({ headers }) => cluster.members[0]!.store.origin(Number(headers.get("quorate-revision"))).author);
+      expect(authors).toMatchObject(upTo(4).map((n) => ({ request: `r${n}` })));
+    }));
+});

@@ -41,11 +41,15 @@ function authorOf({ source }: Pick<Credentials, "source">, { user, tokenId, iden
   const token = identity?.subject ?? tokenId ?? "";
   const last = request === "" ? lastAuthors.get(from) : undefined;
   if (last !== undefined && last.user === user && last.token === token) return last.author;
-  const address = from.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
-  const author = formatAuthor({ user: user ?? "", token, address, request });
+  const author = formatAuthor({ user: user ?? "", token, address: addressOf(from), request });
   if (request === "") {
     if (lastAuthors.size >= LAST_AUTHORS_MAX) lastAuthors.clear();
     lastAuthors.set(from, { user, token, author });
   }
   return author;
+}
+
+/** The address of an author, which has no port. */
+export function addressOf(from: string): string {
+  return from.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
 }

@@ -78,8 +78,8 @@ export async function takeOne(
   subjectKey(name, subject); // refuses a bad name before a lease is granted
   return deduplicate(context, { kind: KIND, name, key, request, signal }, async (parts) => {
     const records = ([one]: readonly Verdict[]) => (isAllowed(one!) ? parts.record(utf8Encode(JSON.stringify(one))) : []);
-    const demands = { ...policy, rate, demands: [{ n, reserve }], records, dedup: parts };
-    const { verdicts, revision } = await takeAll(context, name, subject, demands, retryOptions);
+    const demands = { ...policy, rate, demands: [{ subject, n, reserve }], records, dedup: parts };
+    const { verdicts, revision } = await takeAll(context, name, demands, retryOptions);
     const verdict = verdicts[0]!;
     if (verdict instanceof QuorateError) throw verdict;
     return { ...verdict, revision };
@@ -88,6 +88,7 @@ export async function takeOne(
 
 /** @internal What one request wants to take. See `TakeOptions`. */
 export interface Demand {
+  readonly subject: string;
   readonly n: number;
   readonly reserve?: number | undefined;
 }
@@ -121,77 +122,114 @@ interface Usage extends Arrival {
   readonly under?: readonly [atMs: number, limit: number, perMs: number] | undefined;
 }
 
+/** The new state of a subject. */
+interface Change {
+  readonly key: Bytes;
+  readonly next: Usage;
+}
+
 interface Decided extends AsOf {
   readonly verdicts: readonly Verdict[];
   /** The transaction that makes the verdicts valid, if they need one. */
   readonly write?: {
     readonly compare: readonly Compare[];
     readonly records: readonly Operation[];
-    /** null if all were refused, and only that is recorded. */
-    readonly next: Usage | null;
+    /** Empty if all were refused, and only that is recorded. */
+    readonly changes: readonly Change[];
     readonly needed: SharedLease;
   };
 }
 
-/** @internal Decides several demands in order, with at most one write. @throws QuorateError as `takeFromLimit`; `permissionDenied` */
+/** The keys that a decision reads. */
+interface Keys {
+  readonly rule: Bytes;
+  /** Each with the positions of its demands. */
+  readonly subjects: ReadonlyMap<Bytes, readonly number[]>;
+}
+
+/**
+ * @internal Decides several demands with at most one write, those of a subject in order.
+ * @throws QuorateError as `takeFromLimit`; `permissionDenied`
+ */
 export async function takeAll(
   context: RecipeContext,
   name: string,
-  subject: string,
   wanted: Demands,
   options: RecipeRetryOptions = {},
 ): Promise<AsOf & { readonly verdicts: readonly Verdict[] }> {
   const host: HostWithLeasePolicy = context.host;
-  const keys = { rule: ruleKey(name), subject: subjectKey(name, subject) };
+  const keys = keysOf(name, wanted.demands);
   const by = [...host.randomBytes(6)].map((byte) => byte.toString(36)).join("");
-  const reads = [rangeOp(oneKey(keys.subject)), rangeOp(oneKey(keys.rule)), ...(wanted.dedup?.reads ?? [])];
+  const reads = [...[...keys.subjects.keys(), keys.rule].map((key) => rangeOp(oneKey(key))), ...(wanted.dedup?.reads ?? [])];
   const plan = (seen: TxnResult & AsOf): Promise<Decided> => decideFrom(context, keys, seen, wanted);
   let decided = await planWrite(context, { read: txnOf([], reads), plan, writes: ({ write }) => write !== undefined }, options);
   for (let hasLost = false; decided.write !== undefined; hasLost = true) {
     const { verdicts, revision } = decided;
-    const { compare, records, next, needed } = decided.write;
+    const { compare, records, changes, needed } = decided.write;
     if (hasLost && host.monotonicMs() >= (wanted.competeUntil ?? Infinity)) return { verdicts: verdicts.map(asContended), revision };
-    const send = (...puts: Operation[]) => commit(context, txnOf(compare, [...puts, ...records], reads), options);
-    const put = (lease: string) => send(putOp(keys.subject, utf8Encode(JSON.stringify({ ...next, by })), lease));
+    const send = (puts: Operation[]) => commit(context, txnOf(compare, [...puts, ...records], reads), options);
+    const put = (lease: string) => send(changes.map(({ key, next }) => putOp(key, utf8Encode(JSON.stringify({ ...next, by })), lease)));
     let result: TxnResult & AsOf;
     try {
-      result = await (next === null ? send() : withSharedLease(context, host.leasePolicy?.choose(needed) ?? needed, put, options));
+      result = await (changes.length === 0 ? send([]) : withSharedLease(context, host.leasePolicy?.choose(needed) ?? needed, put, options));
     } catch (error) {
-      if (next !== null || !isReason(error, "noSpace")) throw error;
-      return takeAll(context, name, subject, { ...wanted, records: () => [] }, options); // a refusal needs no space
+      if (changes.length > 0 || !isReason(error, "noSpace")) throw error;
+      return takeAll(context, name, { ...wanted, records: () => [] }, options); // a refusal needs no space
     }
     if (result.succeeded) return { verdicts, revision: result.revision };
-    const [kv] = foundAt(result, 0);
-    // The response of an earlier attempt was lost, and this is its result.
-    if (arrivalIn(kv)?.by === by) return { verdicts, revision: kv!.modRevision };
+    for (let at = 0; at < keys.subjects.size; at++) {
+      const [kv] = foundAt(result, at);
+      // The response of an earlier attempt was lost, and this is its result.
+      if (kv !== undefined && objectIn(kv.value)?.["by"] === by) return { verdicts, revision: kv.modRevision };
+    }
     decided = await plan(result);
   }
   return decided;
 }
 
-/** @param seen the subject, the rule and the dedup record */
+function keysOf(name: string, demands: readonly Demand[]): Keys {
+  const subjects = new Map<Bytes, number[]>();
+  for (const [at, { subject }] of demands.entries()) {
+    const key = subjectKey(name, subject);
+    if (subjects.get(key)?.push(at) === undefined) subjects.set(key, [at]);
+  }
+  return { rule: ruleKey(name), subjects };
+}
+
+/** @param seen the subjects, the rule and the dedup record */
 async function decideFrom(
   { host, store }: RecipeContext,
-  keys: Readonly<Record<"rule" | "subject", Bytes>>,
+  keys: Keys,
   seen: TxnResult & AsOf,
   { rate: given, demands, records: recordsFor, dedup, mayOverride }: Demands,
 ): Promise<Decided> {
-  const [[kv], [ruleKv]] = [foundAt(seen, 0), foundAt(seen, 1)];
-  const recorded = dedup?.recorded(foundAt(seen, 2));
+  const [ruleKv] = foundAt(seen, keys.subjects.size);
+  const recorded = dedup?.recorded(foundAt(seen, keys.subjects.size + 1));
   if (recorded !== undefined) return { verdicts: [JSON.parse(recorded.result) as Verdict], revision: recorded.revision };
   const isOverride = given !== undefined && ruleKv !== undefined && !isStoredAs(given, ruleKv);
   if (isOverride && (await mayOverride?.()) === false) throw errPermissionDenied();
   const rate = given ?? rateIn(ruleKv);
   const needed = sharedLeaseFor(refillMs(rate));
-  const expiresEarly = kv !== undefined && isShorterLease(kv.lease, needed);
-  const { next, verdicts } = decideEach(rate, arrivalIn(kv), Math.floor(host.clockMs()), demands, expiresEarly);
+  const now = Math.floor(host.clockMs());
+  const verdicts = Array<Verdict>(demands.length);
+  const changes: Change[] = [];
+  const compare: Compare[] = [];
+  for (const [index, [key, positions]] of [...keys.subjects].entries()) {
+    const [kv] = foundAt(seen, index);
+    const expiresEarly = kv !== undefined && isShorterLease(kv.lease, needed);
+    const own = positions.map((at) => demands[at]!);
+    const { next, verdicts: decided } = decideEach(rate, arrivalIn(kv), now, own, expiresEarly);
+    for (const [nth, at] of positions.entries()) verdicts[at] = decided[nth]!;
+    if (next !== null) changes.push({ key, next });
+    compare.push(modifiedAt(key, kv?.modRevision ?? 0));
+  }
   const { revision } = seen;
-  // The API would record a refusal anyway. If that transaction compares the subject, it replaces the linearizable read.
-  const records = next !== null || store.isReplica === true ? recordsFor(verdicts) : [];
-  if (next === null && records.length === 0) return { verdicts, revision };
-  const compare = [modifiedAt(keys.subject, kv?.modRevision ?? 0), ...(dedup?.compare ?? [])];
+  // The API would record each refusal anyway, with a log entry. One transaction records them all, and replaces the linearizable read.
+  const records = changes.length > 0 || demands.length > 1 || store.isReplica === true ? recordsFor(verdicts) : [];
+  if (changes.length === 0 && records.length === 0) return { verdicts, revision };
+  compare.push(...(dedup?.compare ?? []));
   if (given === undefined || mayOverride !== undefined) compare.push(modifiedAt(keys.rule, ruleKv?.modRevision ?? 0));
-  return { verdicts, revision, write: { compare, records, next, needed } };
+  return { verdicts, revision, write: { compare, records, changes, needed } };
 }
 
 /** A malformed rule is no error here, because a request with a rule of its own does not need it. */

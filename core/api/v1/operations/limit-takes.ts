@@ -1,14 +1,18 @@
 /**
- * Combines concurrent decisions about one subject of a rate limit (shared-writes.ts). Those under the same rule are made in order of
- * arrival, and stored with one write.
+ * Combines concurrent decisions of a rate limit. Those about one subject form a batch (shared-writes.ts), and are made in order of arrival.
+ * The batches of different subjects that are ready together form a group, which is decided with one read and one write.
  */
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
-import { QuorateError } from "../../../errors.ts";
-import type { Batched, Client } from "../../../flow/keyed-batcher.ts";
+import { QuorateError, isQuorateError } from "../../../errors.ts";
+import type { Batched, Client, Fits } from "../../../flow/keyed-batcher.ts";
+import type { Scheduler } from "../../../flow/scheduler.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Rate } from "../../../recipes/counters/gcra.ts";
 import { type Demand, type TakePolicy, type Taken, type Verdict, takeAll, takeOne } from "../../../recipes/counters/limit.ts";
-import { type SharedWrite, SharedWrites, type Sharing, recordsOf } from "./shared-writes.ts";
+import { isTransient, mayHaveSucceeded } from "../../../recipes/retry.ts";
+import { addressOf } from "../../auth/authored-member.ts";
+import type { Call } from "../framework/operation.ts";
+import { type SharedWrite, SharedWrites, type Sharing, fitting, recordsOf } from "./shared-writes.ts";
 import { withUnit } from "../../../recipes/durations.ts";
 
 /** The options of a decision. */
@@ -16,16 +20,33 @@ export interface TakeTerms extends Demand, Sharing, Pick<TakePolicy, "mayOverrid
   /** Default: the stored rule. */
   readonly rate?: Rate | undefined;
   readonly idempotencyKey?: string | undefined;
+  /** Different subjects share a write only if they have the same one: see `authorOf`. */
+  readonly author?: string | undefined;
 }
 
 type Take = SharedWrite<TakeTerms>;
 type Batch = readonly Batched<Take, Taken>[];
 
+interface Group {
+  readonly batches: Batch[];
+  readonly fits: Fits<Take>;
+  /** False if nothing was written, and each batch has to be decided by itself. */
+  readonly isDecided: Promise<boolean>;
+}
+
+/** A lost race or a refused write repeats the work of a whole group. */
+const GROUP_SUBJECTS_MAX = 64;
+
 export class LimitTakes {
   readonly #writes: SharedWrites<Take, Taken>;
+  readonly #scheduler: Scheduler;
+  /** The groups that can still be joined. */
+  readonly #gathering = new Map<string, Group>();
+  #groupsInFlight = 0;
 
   /** @param hasOthers see `SharedWrites` */
-  constructor(hasOthers = (): boolean => false) {
+  constructor(scheduler: Scheduler, hasOthers: () => boolean) {
+    this.#scheduler = scheduler;
     this.#writes = new SharedWrites(hasOthers);
   }
 
@@ -33,27 +54,86 @@ export class LimitTakes {
    * Takes from the limit of a subject, unless the client disconnects while it is queued. `takenIn` reads the note of its record.
    * @throws QuorateError as `takeFromLimit`
    */
-  take(context: RecipeContext, name: string, subject: string, terms: TakeTerms, client?: Client): Promise<Taken> {
-    const writer = { canJoin, write: (batch: Batch) => decideAll(name, subject, batch) };
-    return this.#writes.submit(`${name.length} ${name}${subject}`, { context, terms }, writer, client);
+  take(context: RecipeContext, name: string, terms: TakeTerms, client?: Client): Promise<Taken> {
+    const writer = { canJoin, write: (batch: Batch) => this.#decide(name, batch) };
+    return this.#writes.submit(`${name.length} ${name}${terms.subject}`, { context, terms }, writer, client);
+  }
+
+  async #decide(name: string, batch: Batch): Promise<void> {
+    const { item, resolve } = batch[0]!;
+    const { subject, n, reserve, rate, idempotencyKey, mayOverride, isAlone, author } = item.terms;
+    if (idempotencyKey !== undefined) {
+      const rule = rate && { limit: rate.limit, per: withUnit(rate.perMs), burst: rate.burst };
+      return resolve(await takeOne(item.context, name, subject, { n, reserve, rule, idempotencyKey }, { mayOverride }));
+    }
+    if (isAlone === true || author === undefined || !(await this.#join(name, batch))) await decideAll(name, batch);
+  }
+
+  /** Adds a batch to a group. @returns its `isDecided` */
+  #join(name: string, batch: Batch): Promise<boolean> {
+    const { permissions, author, rate } = batch[0]!.item.terms;
+    // If a write with records is sent twice, its takes without one count twice. So those keep to themselves.
+    const hasRecords = batch.some(({ item }) => item.context.recorder !== undefined);
+    const key = `${hasRecords} ${rate?.limit} ${rate?.perMs} ${rate?.burst} ${name.length} ${name}${author}\n${permissions}`;
+    const fitsInto = ({ batches, fits }: Group): boolean =>
+      batches.length < GROUP_SUBJECTS_MAX && batch.every(({ item }) => fits(item, (batches[0] ?? batch)[0]!.item) === true);
+    let group = this.#gathering.get(key);
+    if (group === undefined || !fitsInto(group)) {
+      const batches: Batch[] = [];
+      group = { batches, fits: fitting(canJoin), isDecided: this.#gatherAndDecide(key, name, batches) };
+      fitsInto(group); // so that `fits` knows this batch
+      this.#gathering.set(key, group);
+    }
+    group.batches.push(batch);
+    return group.isDecided;
+  }
+
+  async #gatherAndDecide(key: string, name: string, batches: readonly Batch[]): Promise<boolean> {
+    // The calls of one request arrive within a microtask. Only a busy member also waits for the other requests that it has received.
+    await (this.#groupsInFlight > 0 ? this.#scheduler.yield("request") : undefined);
+    if (this.#gathering.get(key)?.batches === batches) this.#gathering.delete(key);
+    this.#groupsInFlight++;
+    try {
+      return await decideAll(name, batches.flat(), batches.length > 1);
+    } catch (error) {
+      // Any other refusal may be due to a single subject.
+      if (batches.length === 1 || !isQuorateError(error) || isTransient(error) || mayHaveSucceeded(error)) throw error;
+      return false;
+    } finally {
+      this.#groupsInFlight--;
+    }
   }
 }
 
-async function decideAll(name: string, subject: string, batch: Batch): Promise<void> {
-  const { item, resolve: resolveFirst } = batch[0]!;
-  const { n, reserve, rate, idempotencyKey, mayOverride } = item.terms;
-  if (idempotencyKey !== undefined) {
-    const rule = rate && { limit: rate.limit, per: withUnit(rate.perMs), burst: rate.burst };
-    return resolveFirst(await takeOne(item.context, name, subject, { n, reserve, rule, idempotencyKey }, { mayOverride }));
-  }
-  const demands = batch.map((one) => one.item.terms);
-  const records = (verdicts: readonly Verdict[]) => recordsOf(batch, (at) => noteOf(verdicts[at]!));
-  const { verdicts, revision } = await takeAll(item.context, name, subject, { rate, demands, records, mayOverride });
-  for (const [at, { resolve, reject }] of batch.entries()) {
+/**
+ * Decides takes with one write, and settles them.
+ * @param isGroup whether to give up after a lost race, so that a contended subject does not delay the others
+ * @returns false if it gave up
+ */
+async function decideAll(name: string, takes: Batch, isGroup = false): Promise<boolean> {
+  const { context, terms } = takes[0]!.item;
+  const records = (verdicts: readonly Verdict[]) => {
+    // The error of the request whose store writes would get an unknown outcome.
+    if (isGroup && verdicts[0] instanceof QuorateError) throw verdicts[0];
+    return recordsOf(takes, (at) => noteOf(verdicts[at]!));
+  };
+  const demands = takes.map(({ item }) => item.terms);
+  const policy = { mayOverride: terms.mayOverride, competeUntil: isGroup ? -Infinity : Infinity };
+  const { verdicts, revision } = await takeAll(context, name, { ...policy, rate: terms.rate, demands, records });
+  if (verdicts.some((verdict) => !(verdict instanceof QuorateError) && verdict.contended)) return false;
+  for (const [at, { resolve, reject }] of takes.entries()) {
     const verdict = verdicts[at]!;
     if (verdict instanceof QuorateError) reject(verdict);
     else resolve({ ...verdict, revision });
   }
+  return true;
+}
+
+/** What the history records of a request, besides its credentials. Undefined with an audit log, whose records also name the path. */
+export function authorOf({ member, request }: Call): string | undefined {
+  if (member.audit !== undefined) return undefined;
+  const { from = "", requestId = "" } = request.source ?? {};
+  return `${addressOf(from)} ${requestId}`;
 }
 
 function canJoin({ terms: { rate, idempotencyKey } }: Take, first: Take): boolean {

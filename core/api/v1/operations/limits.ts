@@ -13,7 +13,7 @@ import { problemReply } from "../../http/problem.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
-import { LimitTakes, takenIn } from "./limit-takes.ts";
+import { LimitTakes, authorOf, takenIn } from "./limit-takes.ts";
 import { ruleInQuery } from "./limit-subjects.ts";
 import { competesWithPeers, sharingOf } from "./shared-writes.ts";
 import { GROUPS } from "./operation-groups.ts";
@@ -46,7 +46,7 @@ const pendingTakes = new WeakMap<V1Services, LimitTakes>();
 
 function takesOf(services: V1Services): LimitTakes {
   let takes = pendingTakes.get(services);
-  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(competesWithPeers(services))));
+  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(services.scheduler, competesWithPeers(services))));
   return takes;
 }
 
@@ -88,8 +88,17 @@ const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
     const rate = rule && rateOf(rule);
     // A caller that may only take must not override the rule.
     const mayOverride = (): Promise<boolean> => manages(call, prefixOf("limits", name));
-    const terms = { n, reserve, rate, mayOverride, idempotencyKey: headers["idempotency-key"], ...sharingOf(call) };
-    return takenReply(await takesOf(services).take(context, name, subject, terms, call), query);
+    const terms = {
+      subject,
+      n,
+      reserve,
+      rate,
+      mayOverride,
+      idempotencyKey: headers["idempotency-key"],
+      author: authorOf(call),
+      ...sharingOf(call),
+    };
+    return takenReply(await takesOf(services).take(context, name, terms, call), query);
   },
   replay: ({ query }, { note, revision }) => takenReply(takenIn(note, revision), query),
 }));

@@ -76,7 +76,7 @@ export class SharedWrites<Item extends SharedWrite, Result> {
 }
 
 /** Selects the requests of one batch. */
-function fitting<Item extends SharedWrite>(canJoin: (item: Item, first: Item) => boolean): Fits<Item> {
+export function fitting<Item extends SharedWrite>(canJoin: (item: Item, first: Item) => boolean): Fits<Item> {
   const sessions = new Set<Bytes>();
   let count = 0;
   return (item, first) => {
