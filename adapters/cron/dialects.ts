@@ -1,15 +1,18 @@
 /** Translates cron expressions of crontabs, Kubernetes and AWS EventBridge to the syntax of croner. */
-import { ZONE_PREFIX } from "../../core/recipes/queues/schedule-times.ts";
+import { CRON_CHARS_MAX, ZONE_PREFIX } from "../../core/recipes/queues/schedule-times.ts";
 
 export interface CronPattern {
   readonly pattern: string;
   readonly timezone: string;
 }
 
+const YEAR_RANGES_MAX = 20;
 const WEEKDAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
 /** @param tz time zone given separately from the expression @throws Error that describes the problem */
 export function patternOf(expression: string, tz: string | undefined): CronPattern {
+  if (expression.length > CRON_CHARS_MAX)
+    throw new Error(`an expression must have at most ${CRON_CHARS_MAX} characters: use ranges and steps`);
   const [prefix = "", , zone] = ZONE_PREFIX.exec(expression) ?? [];
   if (zone !== undefined && tz !== undefined && zone !== tz) throw new Error(`the time zone ${tz} differs from ${zone} in the expression`);
   const text = expression.slice(prefix.length).trim();
@@ -21,11 +24,14 @@ export function patternOf(expression: string, tz: string | undefined): CronPatte
   // AWS requires `?` in one of its day fields. With the seconds first, these would be the hour and the month, where no dialect has it.
   const isAws = wrapped !== undefined || (fields.length === 6 && (fields[2] === "?" || fields[4] === "?"));
   const all = isAws ? ["0", ...fields.with(4, awsWeekdays(fields[4]!))] : fields;
+  // croner visits each year of each range, up to 9999.
+  if ((all[6]?.match(/[^,]*[-/*][^,]*/g)?.length ?? 0) > YEAR_RANGES_MAX)
+    throw new Error(`the year must have at most ${YEAR_RANGES_MAX} ranges`);
   const timeSizes = all.length === 5 ? [60, 24] : [60, 60, 24];
   const listed = all.map((field, at) =>
     at < timeSizes.length ? field.replace(/[^,]+/g, (part) => expandSteps(part, timeSizes[at]!)) : field,
   );
-  return { pattern: listed.map((field) => (field === "?" ? "*" : field)).join(" "), timezone: zone ?? tz ?? "UTC" };
+  return { pattern: listed.map((field) => (field === "?" ? "*" : field)).join(" "), timezone: zone ?? (tz || "UTC") };
 }
 
 /**

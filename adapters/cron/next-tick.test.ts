@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { nextTick } from "./next-tick.ts";
 
 /** The first two times after Thursday, 1 January 2026, 00:00 UTC. */
@@ -40,6 +40,7 @@ test.each([
   ["rate(5 minutes)", /set every/],
   ["@every 5m", /set every/],
   ["cron(0 10 * * *)", /AWS has six fields/],
+  [`0 0 0 1 1 * ${Array(21).fill("*/2").join()}`, /at most 20 ranges/],
   ["0 10 ? * 0 *", /AWS counts days/],
   ["CRON_TZ=Asia/Tokyo 0 10 * * *", /UTC differs from Asia\/Tokyo/],
 ])("%j is refused with its cause", (cron, message) => {
@@ -100,4 +101,48 @@ test.each([
   ["30 23 * * *", "America/Nuuk", "2024-03-30T12:00-02:00", "2024-03-31T23:30-01:00"],
 ])("%j in %s, whose next time after %s is skipped, runs at %s", (cron, tz, after, next) => {
   expect(nextTick({ cron, tz, queue: "q", body: "", catchUp: "one" }, Date.parse(after))).toBe(Date.parse(next));
+});
+
+const after = (cron: string, tz: string, time: string): string | null => {
+  const ms = nextTick({ cron, tz, queue: "q", body: "", catchUp: "one" }, Date.parse(time));
+  return ms === null ? null : new Date(ms).toISOString().slice(0, 19);
+};
+
+test.each([
+  ["* * 2 25-31 3 +0", "Europe/Berlin"],
+  ["*/10 * 2 * 3 0#2", "America/New_York"],
+  ["30 23 24-30 3 +6", "America/Nuuk"],
+])("%j, whose times %s always skips, is refused", (cron, tz) => {
+  expect(() => after(cron, tz, "2027-01-01")).toThrow(`the clocks of ${tz} skip every time of this expression`);
+});
+
+test.each([
+  ["* * * * * *", "2027-03-28T00:59:59Z", "2027-03-28T01:00:00"],
+  ["* * 2 28 3 *", "2027-01-01", "2028-03-28T00:00:00"],
+  ["0-59 0-59 2 * * *", "2027-10-31T01:00:00Z", "2027-11-01T01:00:00"],
+])("%j passes a change of the clocks without trying each of its seconds", (cron, time, next) => {
+  using format = vi.spyOn(Intl.DateTimeFormat.prototype, "formatToParts");
+  expect(after(cron, "Europe/Berlin", time)).toBe(next);
+  expect(format.mock.calls.length).toBeLessThan(100);
+});
+
+test.each([
+  ["0 0 29 2 +MON", "2072-03-01", "2112-02-29T00:00:00"],
+  ["0 0 0 1 1 * 9000", "2027-01-01", "9000-01-01T00:00:00"],
+  ["0 0 0 1 1 * 2020", "2027-01-01", null],
+  ["2030-05-01T10:00:00", "2027-01-01", "2030-05-01T10:00:00"],
+])("the rare date of %j after %s is %s", (cron, time, next) => {
+  expect(after(cron, "UTC", time)).toBe(next);
+});
+
+test("the search for a date that does not exist ends after each calendar was tried once", () => {
+  using days = vi.spyOn(Date.prototype, "getUTCDay");
+  expect(after("0 0 0 1 * +MON#2 1-9999", "UTC", "2027-01-01")).toBeNull();
+  expect(days.mock.calls.length).toBeLessThan(16 * 366);
+});
+
+test("an expression may have 1,000 characters", () => {
+  const ofLength = (length: number): string => "0,".repeat(450) + "0 * * * *".padEnd(length - 900);
+  expect(after(ofLength(1_000), "UTC", "2027-01-01")).toBe("2027-01-01T01:00:00");
+  expect(() => after(ofLength(1_001), "UTC", "2027-01-01")).toThrow("at most 1000 characters");
 });

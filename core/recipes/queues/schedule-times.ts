@@ -7,6 +7,9 @@ import { errBadField } from "../../errors.ts";
 /** `CRON_TZ=ZONE` or `TZ=ZONE` at the start of an expression. The second group is the zone. */
 export const ZONE_PREFIX = /^\s*(?:CRON_)?TZ=(["']?)([^\s"']+)\1\s/;
 
+/** A list of every second, minute and hour takes 400 characters. Parsing a field can take a thousand times as long as reading it. */
+export const CRON_CHARS_MAX = 1_000;
+
 /** Names of three letters that mean the same to people and to runtimes. These read `BST` as Bangladesh, and `EST` as Panama. */
 const UNAMBIGUOUS = ["UTC", "UCT", "GMT", "WET", "CET", "MET", "EET", "CAT", "EAT", "JST", "HST", "PRC", "ROC", "ROK"];
 

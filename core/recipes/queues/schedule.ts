@@ -20,7 +20,7 @@ import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns, withM
 import { checkTimes } from "./schedule-times.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
-import { converted, inSlices } from "../../flow/steps.ts";
+import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { objectIn } from "../stored.ts";
 import { refuseOptions, refuseUnknown } from "../unknown-options.ts";
 
@@ -448,9 +448,11 @@ async function fire(context: RecipeContext, schedule: ScheduleState, nextTick: N
 
   let firing: Firing | undefined;
   try {
-    firing = hasTime
+    const plan = hasTime
       ? planDueRuns(schedule, dueMs, nextTick, { now, isSkipped, free: capacity.free, missedBeforeMs: options.missedBeforeMs })
       : planFirstRun(schedule, nextTick, options.writtenAtMs?.(schedule) ?? now);
+    // After an outage, each schedule of a batch may need dozens of times.
+    firing = await inSlices(context.host, 1, plan);
   } catch (error) {
     // Its times are invalid, which stops it.
     firing = { times: [], stored: { ...schedule, problem: (error as Error).message } };
@@ -477,8 +479,9 @@ interface Firing {
 }
 
 /** @returns undefined if the schedule's last run has passed */
-function planFirstRun(schedule: ScheduleState, nextTick: NextTick, afterMs: number): Firing | undefined {
+function* planFirstRun(schedule: ScheduleState, nextTick: NextTick, afterMs: number): Steps<Firing | undefined> {
   const nextAtMs = nextTick(schedule, afterMs);
+  yield;
   return nextAtMs === null ? undefined : { times: [], stored: { ...schedule, nextAtMs } };
 }
 
@@ -491,9 +494,9 @@ interface DueRunsOptions extends Pick<FirePass, "missedBeforeMs"> {
 }
 
 /** Chooses which of the runs since `dueMs` to send, and adds them to the schedule's list of runs. */
-function planDueRuns(schedule: ScheduleState, dueMs: number, nextTick: NextTick, options: DueRunsOptions): Firing {
+function* planDueRuns(schedule: ScheduleState, dueMs: number, nextTick: NextTick, options: DueRunsOptions): Steps<Firing> {
   const { now, isSkipped, free, missedBeforeMs } = options;
-  const { times, nextAtMs } = isSkipped
+  const { times, nextAtMs } = yield* isSkipped
     ? due({ ...schedule, catchUp: "none" }, dueMs, nextTick, { now, most: 0, missedBeforeMs })
     : due(schedule, dueMs, nextTick, { now, most: Math.min(free, TICKS_MAX), missedBeforeMs });
   const at = Math.floor(now);
@@ -504,17 +507,18 @@ function planDueRuns(schedule: ScheduleState, dueMs: number, nextTick: NextTick,
 }
 
 /** Returns the times to send messages for, at most `most`, and the next time. Only `all` sends more than one. */
-function due(
+function* due(
   schedule: Schedule,
   dueMs: number,
   nextTick: NextTick,
   { now, most, missedBeforeMs }: { readonly now: number; readonly most: number; readonly missedBeforeMs: number },
-): { readonly times: number[]; readonly nextAtMs: number | null } {
+): Steps<{ readonly times: number[]; readonly nextAtMs: number | null }> {
   const { catchUp, everyMs } = schedule;
   if (catchUp === "all") {
     const times: number[] = [];
     let nextAtMs: number | null = dueMs;
-    for (; nextAtMs !== null && nextAtMs <= now && times.length < most; nextAtMs = nextTick(schedule, nextAtMs)) times.push(nextAtMs);
+    for (; nextAtMs !== null && nextAtMs <= now && times.length < most; nextAtMs = nextTick(schedule, nextAtMs))
+      yield void times.push(nextAtMs);
     return { times, nextAtMs };
   }
   const firstAfter = (ms: number): number | null => {
@@ -522,12 +526,12 @@ function due(
     return everyMs === undefined ? nextTick(schedule, ms) : intervalAfter(dueMs, everyMs, ms);
   };
   /** A run is also missed once the next one is due. The added millisecond keeps rounding from finding the same run again. */
-  const newestInTime = (): number | null => {
+  const newestInTime = function* (): Steps<number | null> {
     let newestMs: number | null = null;
-    for (let ms = firstAfter(missedBeforeMs); ms !== null && ms <= now; ms = firstAfter(ms + 1)) newestMs = ms;
+    for (let ms = firstAfter(missedBeforeMs); ms !== null && ms <= now; ms = firstAfter(ms + 1)) yield void (newestMs = ms);
     return newestMs;
   };
-  const atMs = catchUp === "one" ? dueMs : newestInTime();
+  const atMs = catchUp === "one" ? dueMs : yield* newestInTime();
   return { times: atMs !== null && atMs <= now && most > 0 ? [atMs] : [], nextAtMs: firstAfter(now) };
 }
 

@@ -18,6 +18,7 @@ import {
 } from "../../../../recipes/queues/schedule.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
+import { CRON_CHARS_MAX } from "../../../../recipes/queues/schedule-times.ts";
 import { keysUnder, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/requests.ts";
 import { targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { commit } from "../../../../recipes/retry.ts";
@@ -50,6 +51,7 @@ const PATH = "/v1/schedules/{name}";
 const scheduleIn = z.strictObject({
   cron: z
     .string()
+    .max(CRON_CHARS_MAX)
     .optional()
     .describe("Cron expression of five fields, of six with the seconds first, or of AWS EventBridge. It may begin with `CRON_TZ=ZONE`."),
   every: durationField.optional().describe("Interval, instead of `cron`. At least 1s."),
@@ -131,11 +133,11 @@ function lastRunOf(store: StoreView, { name, modRevision, problem, paused, nextA
   return typeof due === "number" && due <= time && due !== nextAtMs ? time : null;
 }
 
-/** @throws QuorateError badField, with the message of the cron parser */
-function check(schedule: Schedule, { nextTick }: V1Services): void {
-  if (schedule.cron === undefined) return;
+/** @returns null if its last time has passed @throws QuorateError badField, with the message of the cron parser */
+function firstRunOf(schedule: Schedule, { host, nextTick }: V1Services): number | null {
   try {
-    if (nextTick(schedule, 0) !== null) return;
+    const atMs = nextTick(schedule, Math.ceil(host.clockMs()));
+    if (atMs !== null || nextTick(schedule, 0) !== null) return atMs;
   } catch (error) {
     const { message } = error as Error;
     const field = schedule.tz !== undefined && /time ?zone/i.test(message) ? "tz" : "cron";
@@ -155,10 +157,9 @@ async function checkQueueAccess(author: string, { scope }: Caller, queue: string
   throw new QuorateError("permissionDenied", "permissionDenied", detail);
 }
 
-/** null leaves it to the leader, which stops a schedule that cannot run, and says why. */
-function firstRunOf(schedule: Schedule, author: string | undefined, { member, host, nextTick }: V1Services): number | null {
-  const mayRun = author === undefined || member.store.auth.permits(author, "write", keysUnder(prefixOf("queues", schedule.queue)));
-  return mayRun ? nextTick(schedule, Math.ceil(host.clockMs())) : null;
+/** Otherwise the first run is left to the leader, which stops a schedule that cannot run, and says why. */
+function mayRun({ queue }: Schedule, author: string | undefined, { member }: V1Services): boolean {
+  return author === undefined || member.store.auth.permits(author, "write", keysUnder(prefixOf("queues", queue)));
 }
 
 const put = operation("PUT", PATH, () => ({
@@ -175,12 +176,12 @@ const put = operation("PUT", PATH, () => ({
     const { every, target, ...rest } = call.body;
     const schedule = { ...rest, everyMs: every };
     checkSchedule(schedule);
-    check(schedule, services);
+    const firstRunMs = firstRunOf(schedule, services);
     const { user, tokenId, derivation } = caller;
     const author = (services.member.store.auth.enabled && user) || undefined;
     if (author !== undefined) await checkQueueAccess(author, caller, schedule.queue, services);
     const beside = target && (() => planTargetOf(call, schedule.queue, target));
-    const firstAtMs = firstRunOf(schedule, author, services);
+    const firstAtMs = mayRun(schedule, author, services) ? firstRunMs : null;
     const { revision } = await putSchedule(context, call.params.name, schedule, { author, tokenId, derivation, firstAtMs, beside, signal });
     return json(200, { revision });
   },
