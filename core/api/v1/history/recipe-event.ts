@@ -1,8 +1,7 @@
 /** An event of a recipe in the timeline, and the readers that derive such events from the history. */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { Host } from "../../../recipes/client-port.ts";
-import type { KeyRange } from "../../../store/command.ts";
-import type { StoreView } from "../../../store/store-view.ts";
+import type { KeyRange, RangeRequest, RangeResult } from "../../../store/command.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import type { Tone } from "./cluster-event-log.ts";
 
@@ -27,10 +26,9 @@ export interface RecipeEvent {
 
 /** A reader's access to the store. */
 export interface HistoryView {
-  readonly store: Pick<StoreView, "range">;
   readonly host: Host;
-  /** Counts the keys of a range at a revision, however long that takes. */
-  count(range: KeyRange, revision: number): Promise<number>;
+  /** Reads in time slices, because an earlier revision can be far back among many keys. @throws QuorateError compacted */
+  readonly range: (request: RangeRequest) => Promise<RangeResult>;
 }
 
 export type Emit = (event: RecipeEvent) => void;

@@ -3,17 +3,17 @@
  * only shows against the previous state. So each kind has a reader, which consumes a segment of the history in order, and reads the state
  * at its start where necessary.
  */
-import type { Bytes } from "../../../bytes/bytes.ts";
-import { hexId } from "../../../bytes/hex-id.ts";
-import { utf8Decode } from "../../../bytes/utf8.ts";
-import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
+import { type Bytes, ascii } from "../../../bytes/bytes.ts";
+import { converted, inSlices } from "../../../flow/steps.ts";
+import { isName, kindPrefix, nameOfSegment, segmentOf } from "../../../recipes/names.ts";
 import { STATE, isItem, parseState } from "../../../recipes/queues/queue-keys.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
-import { objectIn, ownerDetailsIn } from "../../../recipes/stored.ts";
-import { type KeyRange, type KeyValue, NO_LEASE } from "../../../store/command.ts";
+import { objectIn } from "../../../recipes/stored.ts";
+import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { listOf, truncate } from "./event-texts.ts";
-import type { Emit, HistoryView, RecipeEventReader } from "./recipe-event.ts";
+import { HolderReader } from "./holder-events.ts";
+import type { Emit, HistoryView, RecipeEventKind, RecipeEventReader } from "./recipe-event.ts";
 import { ServiceReader } from "./service-events.ts";
 
 /** The readers by the segment of a key after `/quorate/`. */
@@ -37,57 +37,27 @@ export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<strin
   };
 }
 
+/** Where the events of each kind come from, after `/quorate/`. The function gets the segment of a name, with a slash unless it is empty. */
+const SOURCES: Readonly<Record<RecipeEventKind, (segment: string) => string>> = {
+  lock: (segment) => `locks/${segment}`,
+  election: (segment) => `elections/${segment}`,
+  config: (segment) => `config/${segment}`,
+  // Publications and acknowledgements, which have to be read in one sequence.
+  rollout: () => "config",
+  queue: (segment) => `queues/${segment}`,
+  schedule: (segment) => `schedules/${segment.slice(0, -1)}`,
+  service: (segment) => `services/${segment}`,
+};
+
+/** Disjoint prefixes of all keys whose history is needed for the events of some kinds, and optionally of one name. */
+export function sourcesOf(kinds: readonly RecipeEventKind[], name: string | undefined): Bytes[] {
+  const segment = name !== undefined && isName(name) ? `${segmentOf(name)}/` : "";
+  const all = kinds.map((kind) => ascii(`/quorate/${SOURCES[kind](segment)}`));
+  return all.filter((prefix) => !all.some((other) => other !== prefix && prefix.startsWith(other)));
+}
+
 /** Consumers use the values of a namespace, and not its schema. */
 const isSchema = ({ key }: KeyValue): boolean => key.endsWith("/.schema");
-
-/** Locks and elections: the head of the wait queue is the holder. */
-class HolderReader implements RecipeEventReader {
-  readonly #view: HistoryView;
-  readonly #emit: Emit;
-  readonly #kind: "lock" | "election";
-  /** The head of each wait queue, by prefix. */
-  readonly #first = new Map<Bytes, KeyValue | undefined>();
-
-  constructor(view: HistoryView, emit: Emit, kind: "lock" | "election") {
-    this.#view = view;
-    this.#emit = emit;
-    this.#kind = kind;
-  }
-
-  take({ type, kv }: WatchEvent, segment: Bytes): void {
-    const prefix = (kindPrefix(`${this.#kind}s`) + segment + "/") as Bytes;
-    if (!this.#first.has(prefix)) this.#first.set(prefix, this.#firstAt(prefix, kv.modRevision - 1));
-    const holder = this.#first.get(prefix);
-    if (type === "put" ? holder !== undefined && holder.key !== kv.key : holder?.key !== kv.key) return; // a waiter joined or left
-    const next = type === "put" ? kv : this.#firstAt(prefix, kv.modRevision);
-    this.#first.set(prefix, next);
-    if (type === "put" && holder !== undefined) return; // the holder only updated its value
-    this.#emit({
-      kind: this.#kind,
-      name: nameOfSegment(segment),
-      text: this.#describeChange(holder, next),
-      revision: kv.modRevision,
-      range: keysUnder(prefix),
-    });
-  }
-
-  #describeChange(before: KeyValue | undefined, now: KeyValue | undefined): string {
-    if (before !== undefined && now !== undefined) return `went from ${holderIn(before)} to ${holderIn(now)}`;
-    const is = this.#kind === "lock" ? "held" : "led";
-    return now === undefined ? `is no longer ${is} by ${holderIn(before!)}` : `is ${is} by ${holderIn(now)}`;
-  }
-
-  #firstAt(prefix: Bytes, revision: number): KeyValue | undefined {
-    return this.#view.store.range(readOf(keysUnder(prefix), { revision, limit: 1, sortTarget: "create", sortOrder: "ascend" })).kvs[0];
-  }
-}
-
-/** The client's owner name, or else its session. An election candidate's value is arbitrary text, such as an address. */
-function holderIn(kv: KeyValue): string {
-  const owner = ownerDetailsIn(kv).owner ?? (objectIn(kv.value) === undefined ? utf8Decode(kv.value).trim() : "");
-  if (owner !== "") return truncate(owner);
-  return kv.lease === NO_LEASE ? "somebody" : `session ${hexId(kv.lease)}`;
-}
 
 /** Configuration: values published together form one event. */
 class ConfigReader {
@@ -149,8 +119,8 @@ class RolloutReader implements RecipeEventReader {
     rollout.behind = rollout.revisions.size;
   }
 
-  take({ type, kv }: WatchEvent, segment: Bytes): void {
-    const rollout = this.#rolloutOf(segment, kv.modRevision - 1);
+  async take({ type, kv }: WatchEvent, segment: Bytes): Promise<void> {
+    const rollout = this.#rollouts.get(segment) ?? (await this.#readRollout(segment, kv.modRevision - 1));
     const { revisions, target } = rollout;
     const before = revisions.get(kv.key);
     const now = type === "put" ? Number(kv.value) : undefined;
@@ -169,14 +139,19 @@ class RolloutReader implements RecipeEventReader {
     });
   }
 
-  #rolloutOf(segment: Bytes, revision: number): Consumers {
-    const known = this.#rollouts.get(segment);
-    if (known !== undefined) return known;
+  async #readRollout(segment: Bytes, revision: number): Promise<Consumers> {
     const under = (kind: string): KeyRange => keysUnder((kindPrefix(kind) + segment + "/") as Bytes);
-    const { store } = this.#view;
+    const { range, host } = this.#view;
     const latest = readOf(under("config"), { revision, limit: 2, sortTarget: "mod", sortOrder: "descend", keysOnly: true });
-    const target = store.range(latest).kvs.find((kv) => !isSchema(kv))?.modRevision ?? 0;
-    const revisions = new Map(store.range(readOf(under("config-acks"), { revision })).kvs.map(({ key, value }) => [key, Number(value)]));
+    const target = (await range(latest)).kvs.find((kv) => !isSchema(kv))?.modRevision ?? 0;
+    const { kvs } = await range(readOf(under("config-acks"), { revision }));
+    const revisions = new Map(
+      await inSlices(
+        host,
+        kvs.length,
+        converted(kvs, ({ key, value }) => [key, Number(value)] as const),
+      ),
+    );
     const rollout = { revisions, target, behind: [...revisions.values()].filter((one) => one < target).length };
     this.#rollouts.set(segment, rollout);
     return rollout;
@@ -234,7 +209,8 @@ class QueueReader implements RecipeEventReader {
     if (steps.length === 0) return;
     const before = steps[0]![0] - 1;
     let count = 0;
-    for (const section of sections) count += await this.#view.count(keysUnder((prefix + section) as Bytes), before);
+    for (const section of sections)
+      count += (await this.#view.range(readOf(keysUnder((prefix + section) as Bytes), { countOnly: true, revision: before }))).count;
     let reached = thresholds.filter((threshold) => threshold <= count).length;
     for (const [revision, by] of steps) {
       count += by;

@@ -29,6 +29,8 @@ export class ServiceReader implements RecipeEventReader {
   readonly #emit: Emit;
   /** The last instance that deregistered itself, and the revision at which it did. */
   #left: Pick<KeyValue, "value" | "modRevision"> | undefined;
+  /** By key. The store could only find a previous version by following all later ones. */
+  readonly #latest = new Map<Bytes, Instance | undefined>();
 
   constructor(view: HistoryView, emit: Emit) {
     this.#view = view;
@@ -55,11 +57,17 @@ export class ServiceReader implements RecipeEventReader {
   async #changed(kv: KeyValue, prefix: Bytes): Promise<Description[]> {
     if (kv.key === prefix + LEFT) this.#left = kv;
     const now = await this.#instanceIn(prefix, kv);
+    const before = kv.version === 1 || now === undefined ? undefined : await this.#previous(prefix, kv);
+    this.#latest.set(kv.key, now && { ...now, meta: {} });
     if (now === undefined) return [];
-    const [previous] = kv.version === 1 ? [] : this.#view.store.range(readOf(oneKey(kv.key), { revision: kv.modRevision - 1 })).kvs;
-    const before = previous && (await this.#instanceIn(prefix, previous));
     if (before !== undefined) return [...statusChange(before, now), ...propertyChanges(before, now)];
     return [now.status === "passing" ? { text: `has the new instance ${truncate(now.id)}` } : describeStatus(now)];
+  }
+
+  async #previous(prefix: Bytes, { key, modRevision }: KeyValue): Promise<Instance | undefined> {
+    if (this.#latest.has(key)) return this.#latest.get(key);
+    const [previous] = (await this.#view.range(readOf(oneKey(key), { revision: modRevision - 1 }))).kvs;
+    return previous && this.#instanceIn(prefix, previous);
   }
 
   async #instanceIn(prefix: Bytes, kv: KeyValue): Promise<Instance | undefined> {

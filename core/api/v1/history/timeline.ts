@@ -4,21 +4,22 @@ import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { errBadField, errCompacted } from "../../../errors.ts";
 import { nameOfSegment } from "../../../recipes/names.ts";
 import { isCompacted } from "../../../recipes/retry.ts";
-import { keysUnder, readOf } from "../../../recipes/requests.ts";
+import { keysUnder } from "../../../recipes/requests.ts";
 import { converted, inSlices } from "../../../flow/steps.ts";
-import type { KeyRange } from "../../../store/command.ts";
+import type { RangeRequest, RangeResult } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
+import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { checkCurrent, mayRead } from "../../auth/authorised-member.ts";
 import { checkUser } from "../../auth/before-proposing.ts";
 import { nameOf } from "../../auth/caller.ts";
 import { MemberStore } from "../../member-store.ts";
 import type { ClusterEvent } from "./cluster-event-log.ts";
 import { RECIPE_EVENT_KINDS, type RecipeEvent } from "./recipe-event.ts";
-import { readersFor } from "./recipe-events.ts";
+import { readersFor, sourcesOf } from "./recipe-events.ts";
 import { authorOut, authorToJson } from "./history.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { scanHistory } from "./past-changes.ts";
-import { json } from "../framework/reply.ts";
+import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { STATE, stateAt, timeOf } from "./since.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
@@ -76,10 +77,11 @@ const timeline = operation("GET", "/v1/timeline", () => ({
     await member.readBarrier();
     const { store } = services.member;
     const { revision } = store;
-    const page = await pageOf(call, rangeOf(store, query, context.host.clockMs()));
+    const { entries, next } = await pageOf(call, rangeOf(store, query, context.host.clockMs()));
     const compacted = Math.max(1, store.compactedRevision);
     const oldest = compacted > 1 && compacted < store.revision ? store.origin(compacted + 1).time : null;
-    return json(200, { ...page, oldest, revision }, revision);
+    // One revision can end any number of locks and instances.
+    return lazyJson(call, { entries: new LazyList(entries, (entry) => entry), next, oldest, revision }, revision);
   },
 }));
 
@@ -200,6 +202,17 @@ function entryOf({ member }: TimelineCall, { range: _, ...event }: RecipeEvent):
 
 /** The keys of all recipes. */
 const RECIPES = ascii("/quorate/");
+/** Short reads do not yield by themselves. */
+const SLICE_READS = 200;
+
+/** A database reads every revision of the history for each scan, so it gets only one. */
+function prefixesToScan({ services, query: { kind, name } }: TimelineCall): readonly Bytes[] {
+  if (kind === undefined && (name === undefined || services.member.store.isPersistent)) return [RECIPES];
+  return sourcesOf(
+    RECIPE_EVENT_KINDS.filter((one) => one === (kind ?? one)),
+    name,
+  );
+}
 
 /** @throws QuorateError compacted */
 async function recipeEventsIn(call: TimelineCall, after: number, revision: number): Promise<readonly RecipeEvent[]> {
@@ -207,23 +220,26 @@ async function recipeEventsIn(call: TimelineCall, after: number, revision: numbe
   const found: RecipeEvent[] = [];
   // Scan with full permissions, because readable and unreadable locks share the range. The results are filtered afterwards.
   const unrestricted = new MemberStore(services.member, services);
-  const count = async (range: KeyRange, at: number): Promise<number> =>
-    (await unrestricted.range(readOf(range, { countOnly: true, revision: at }), { signal, serializable: true, bytesMax: 0 })).count;
-  const readers = readersFor({ store: services.member.store, host: services.host, count }, (one) => void found.push(one));
+  let reads = 0;
+  const range = async (request: RangeRequest): Promise<RangeResult> => {
+    if (++reads % SLICE_READS === 0) await services.scheduler.pause();
+    return unrestricted.range(request, { signal, serializable: true, bytesMax: Infinity });
+  };
+  const readers = readersFor({ host: services.host, range }, (one) => void found.push(one));
   const { name } = call.query;
-  const isComplete = await scanHistory(
-    { member: services.member, store: unrestricted, services, signal },
-    { ...keysUnder(RECIPES), noPut: false, after, revision },
-    async (events) => {
-      for (const event of events) {
-        const [, , kind = "", segment = ""] = event.kv.key.split("/", 4);
-        if (!Object.hasOwn(readers, kind)) continue;
-        if (name === undefined || nameOfSegment(segment as Bytes) === name) await readers[kind]!.take(event, segment as Bytes);
-      }
-    },
-  );
-  if (!isComplete) throw errCompacted({ wanted: after, compactRevision: services.member.store.compactedRevision });
-  for (const reader of Object.values(readers)) await reader.finish?.();
+  const takeAll = async (events: readonly WatchEvent[]): Promise<void> => {
+    for (const event of events) {
+      const [, , kind = "", segment = ""] = event.kv.key.split("/", 4);
+      if (!Object.hasOwn(readers, kind)) continue;
+      if (name === undefined || nameOfSegment(segment as Bytes) === name) await readers[kind]!.take(event, segment as Bytes);
+    }
+  };
+  const reader = { member: services.member, store: unrestricted, services, signal };
+  for (const prefix of prefixesToScan(call)) {
+    const isComplete = await scanHistory(reader, { ...keysUnder(prefix), noPut: false, after, revision }, takeAll);
+    if (!isComplete) throw errCompacted({ wanted: after, compactRevision: services.member.store.compactedRevision });
+  }
+  for (const one of Object.values(readers)) await one.finish?.();
   return found;
 }
 
