@@ -8,6 +8,7 @@ import {
   type PublishOptions,
   type SchemaCheck,
   readConfig,
+  readConfigEntry,
   setConfigSchema,
   subscribeDeltas,
 } from "../../core/recipes/config/config.ts";
@@ -147,7 +148,8 @@ export class Config<T, In = T> {
 
   /** Reads one value, optionally at a past revision; null if the key does not exist. @throws QuorateError `compacted`, `badValue` */
   async get(key: string, options?: CallOptions & { readonly revision?: number }): Promise<ConfigValue<T> | null> {
-    const entry = (await readConfig(this.#context, this.#namespace, options)).entries.get(key);
+    refuseUnknown("config.get", options, ["signal", "revision"]);
+    const { entry } = await readConfigEntry(this.#context, this.#namespace, key, options);
     if (entry === undefined) return null;
     const decoded = await this.#decode(key, entry.value);
     if ("error" in decoded) throw decoded.error;
@@ -179,7 +181,10 @@ export class Config<T, In = T> {
     }
   }
 
-  /** Sets the JSON Schema that the store checks published values against; null removes it. @throws QuorateError `badField` */
+  /**
+   * Sets the schema that the store checks published values against: a JSON Schema or a Zod object. null removes it.
+   * @throws QuorateError `badField`
+   */
   setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
     return this.#writes.run(() => setConfigSchema(this.#context, this.#namespace, schema, options), { signal: options?.signal });
   }
