@@ -117,7 +117,10 @@ export class TypedConfig<T, In = T> {
     return this.#untyped.rollBack(to, options);
   }
 
-  /** Sets the schema that the store checks the values of every publisher against; null removes it. @throws QuorateError `badField` */
+  /**
+   * Sets the schema that the store checks the values of every publisher against: a JSON Schema or a Zod object. null removes it.
+   * @throws QuorateError `badField`
+   */
   setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
     return this.#untyped.setSchema(schema, options);
   }

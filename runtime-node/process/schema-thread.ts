@@ -6,21 +6,16 @@ import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../c
 
 /** Mirrors `validate` in schema-checks.ts. The first message starts the timeout. */
 const VALIDATE = `
-const { parentPort, workerData: { library, schema, draft, instances } } = require("node:worker_threads");
-const { dereference, validate } = require(library);
-function narrowed(instance) {
-  const { properties, $recursiveAnchor } = schema;
-  if (!properties || $recursiveAnchor === true) return schema;
-  const keys = Object.keys(instance).filter((key) => Object.hasOwn(properties, key));
-  return Object.create(schema, { properties: { value: Object.fromEntries(keys.map((key) => [key, properties[key]])) } });
-}
+const { parentPort, workerData: { library, schema, options, entry, checks } } = require("node:worker_threads");
+const { Validator } = require(library);
 parentPort.postMessage({});
-const lookup = dereference(schema);
+const validator = new Validator(schema, options);
 const verdicts = [];
-for (const instance of instances) {
-  const { valid, errors } = validate(instance, narrowed(instance), draft, lookup);
-  verdicts.push(valid ? null : errors.at(-1));
-  if (!valid) break;
+for (const { instance, properties } of checks) {
+  const error = validator.validateAt(instance, Object.assign(entry, { properties })).errors.at(-1);
+  const at = error?.absoluteKeywordLocation?.replace(/\\/\\$defs\\/quorate-entry|\\/[^/]*$/g, "");
+  verdicts.push(error === undefined ? null : { ...error, rules: at && validator.resolve(at) });
+  if (error !== undefined) break;
 }
 parentPort.postMessage({ verdicts });
 `;

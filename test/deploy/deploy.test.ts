@@ -80,7 +80,7 @@ describe("compose", () => {
   test.each(["compose.yaml", "compose.cluster.yaml"])("%s follows the specification", (name) => {
     const { name: project, ...rest } = compose(name); // this version of the schema does not include the project's name
     expect(project).toMatch(/^quorate(-cluster)?$/);
-    const { valid, errors } = new Validator(schema, "2019-09").validate(rest);
+    const { valid, errors } = new Validator({ ...schema, $schema: undefined }, { defaultDraft: "2019-09" }).validate(rest);
     expect(errors).toEqual([]);
     expect(valid).toBe(true);
     for (const { environment, ports } of Object.values(rest.services)) {

@@ -9,7 +9,8 @@ const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "process", 
 test.for(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name, { skip }) => {
   const host = runtime(name) ?? skip(`${name} is not installed`);
   const script = `import(${JSON.stringify(MODULE)}).then(async ({ validateOffThread }) => {
-    const verdictOf = (schema, msMax) => validateOffThread({ schema, draft: "2020-12", instances: [{ a: 1 }] }, msMax);
+    const checks = [{ instance: { a: 1 }, properties: {} }];
+    const verdictOf = (schema, msMax) => validateOffThread({ schema, options: {}, entry: schema, checks }, msMax);
     for (const type of ["object", "string"]) console.log(String((await verdictOf({ type }, 60_000)).verdicts[0] === null));
     process.exit();
   });`;

@@ -144,9 +144,17 @@ test("a configuration stream delivers values published together in one event", a
 });
 
 test.each([
-  ["refers to itself", { $ref: "#/properties/a" }, 1],
-  ["refers to nothing", { $ref: "#/$defs/missing" }, 1],
-  ["has an invalid pattern", { pattern: "(" }, "a"],
+  ["refers to itself", { $ref: "#/properties/a" }],
+  ["refers to nothing", { $ref: "#/$defs/missing" }],
+  ["has an invalid pattern", { pattern: "(" }],
+])("a schema that %s is refused, and the previous one stays", async (_what, a) => {
+  const previous = { properties: { a: { type: "integer" } } };
+  await ask("PUT", "/v1/config/invalid/.schema", { body: previous });
+  expect((await ask("PUT", "/v1/config/invalid/.schema", { body: { properties: { a } } })).status).toBe(400);
+  expect((await ask("GET", "/v1/config/invalid/.schema")).json).toEqual(previous);
+});
+
+test.each([
   ["has a pattern that takes years", { pattern: "^(a+)+$" }, `${"a".repeat(60)}!`],
   ["compares each element with each other", { uniqueItems: true }, Array.from({ length: 20_000 }, (_, n) => ({ n }))],
 ])("a schema that %s refuses the value with a reason, and the server keeps running", async (_what, a, value) => {

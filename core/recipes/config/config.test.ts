@@ -88,8 +88,8 @@ describe("publishing", () => {
 
   test("validates values with the schema, which cannot change in between", async () => {
     const check = (schema: unknown, key: string, value: unknown) =>
-      typeof value === (schema as { properties: Record<string, string> }).properties[key] ? null : "no";
-    await lab.run(setConfigSchema(context(), "app", { properties: { a: "number" } }));
+      typeof value === (schema as { properties: Record<string, { type: string }> }).properties[key]?.type ? null : "no";
+    await lab.run(setConfigSchema(context(), "app", { properties: { a: { type: "number" } } }));
     await expect(publish({ a: "1" })).rejects.toMatchObject({ reason: "schemaFailed" });
     await expect(publish({ a: '"x"' }, undefined, { check })).rejects.toMatchObject({ reason: "schemaFailed", details: { field: "a" } });
     await expect(publish({ a: "x" }, undefined, { check })).rejects.toMatchObject({ reason: "schemaFailed" });
@@ -99,7 +99,7 @@ describe("publishing", () => {
     client.latencyMs = () => (calls++ === 2 ? 100 : 0); // the write is slow
     const slow = publishConfig(client.context, "app", changes({ a: "2" }), { check });
     await lab.advance(50);
-    await lab.run(setConfigSchema(context(), "app", { properties: { a: "string" } }));
+    await lab.run(setConfigSchema(context(), "app", { properties: { a: { type: "string" } } }));
     await expect(lab.run(slow)).rejects.toMatchObject({ reason: "schemaFailed" });
     expect(await now()).toEqual({ a: "1" });
     await lab.run(setConfigSchema(context(), "app", null));

@@ -236,7 +236,7 @@ export async function setConfigSchema(
   const key = schemaKey(namespace);
   refuseUnknown("setConfigSchema", options, ["signal"]);
   if (schema !== null) {
-    const stored = utf8Encode(JSON.stringify(jsonSchemaOf(schema)));
+    const stored = utf8Encode(JSON.stringify(await inSlices(context.host, Infinity, jsonSchemaOf(schema))));
     return { revision: await declareSetting(context, key, stored, options) };
   }
   const { revision } = await commit(context, txnOf([], [deleteOp(oneKey(key)), ...recordOps(context)]), options);

@@ -1,6 +1,6 @@
 /** The statements of docs/recipes/config.md, through the public client on virtual time. */
 import { Hono } from "hono";
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { type Config, type ConfigChanges, type ConfigUpdate, type FullClient, bytes, json, setLogger, text } from "../../../client/all.ts";
 import { config as middleware } from "../../../quorate-client/hono/config.ts";
@@ -257,15 +257,24 @@ describe("Failures", () => {
   });
 });
 
+test("get without a schema reads no other value", async () => {
+  await store.run(config.transact((changes) => ["a", "a b", "other"].forEach((key) => changes.set(key, key))));
+  const spies = [vi.spyOn(q.store, "range"), vi.spyOn(q.store, "txn")];
+  for (const key of ["a", "a b", "missing"]) expect((await store.run(config.get(key)))?.value ?? "missing").toBe(key);
+  const replies = JSON.stringify(spies.map((spy) => spy.mock.settledResults));
+  expect(replies).toContain("a%20b");
+  expect(replies).not.toContain("other");
+});
+
 describe("Validate values", () => {
-  test("setSchema takes a converted Zod object", async () => {
-    await store.run(config.setSchema(z.toJSONSchema(z.object({ port: z.number(), sale: z.stringbool() }).partial(), { io: "input" })));
+  test("setSchema takes a Zod object", async () => {
+    await store.run(config.setSchema(z.object({ port: z.number(), sale: z.stringbool() })));
     await store.run(config.set("sale", "yes"));
     await expect(store.run(config.set("port", "x"))).rejects.toMatchObject(SCHEMA_FAILED);
   });
 
   test.each([
-    ["a Zod object", z.object({ port: z.number() }), "toJSONSchema"],
+    ["an unknown type", { properties: { port: { type: "int" } } }, "#/properties/port/type"],
     ["text", JSON.stringify(PORTS), "object"],
     ["keys without properties", PORTS.properties, '"properties"'],
     ["required", { ...PORTS, required: ["port"] }, '"required"'],

@@ -35,7 +35,6 @@ import { listHeaders, listReply } from "../registry/registries.ts";
 import { withSchemaCheck } from "./schema-checks.ts";
 import { eventStream, lastEventId, wantsEvents } from "../../framework/waiting.ts";
 import { base64Field } from "../../framework/wire.ts";
-import { scheduleRead } from "../../../scheduled-reads.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ namespace: nameParam });
@@ -244,13 +243,11 @@ const putSchema = operation("PUT", SCHEMA_PATH, () => ({
   group: GROUPS.config,
   summary: "Sets the JSON Schema of a configuration: an object with a property for each key.",
   description:
-    "From now on, each value is checked against the property of its key before it is published. Values that are already published stay. A schema that restricts no key, or has a rule across keys such as `required`, is refused. Draft 2020-12.",
+    "From now on, each value is checked against the property of its key before it is published. Values that are already published stay. A schema is refused if it is not valid in draft 2020-12, restricts no key, or has a rule across keys such as `required`. `format` is not checked.",
   params,
   body: objectField,
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
-  handle: async ({ params: { namespace }, body, context, signal, services }) => {
-    // Refuses an invalid schema at once.
-    await withSchemaCheck(services.schemas, (check) => scheduleRead(services, { read: () => check(body, "key", null), isOfWrite: true }));
+  handle: async ({ params: { namespace }, body, context, signal }) => {
     const { revision } = await setConfigSchema(context, namespace, body, { signal });
     return json(200, { revision }, revision);
   },

@@ -2,29 +2,35 @@
  * Validates configuration values against their JSON Schema. A schema can be invalid, infinitely recursive, or very slow. Most checks finish
  * quickly; a slow one is aborted and rerun in another thread.
  */
-import { type OutputUnit, type Schema, dereference, validate as validateInstance } from "@cfworker/json-schema";
+import { type OutputUnit, type ValidationOptions, Validator } from "@cfworker/json-schema";
 import { errSchemaFailed } from "../../../../errors.ts";
 import type { BatchedSchemaCheck, SchemaCheck } from "../../../../recipes/config/config.ts";
+import { KEY_RULES, SCHEMA_URI } from "../../../../recipes/config/json-schema.ts";
+import { type SchemaObject, isObject, subschemasOf } from "../../../../recipes/config/schema-keywords.ts";
 
 /** Time budgets for a request's checks: on the event loop before yielding, and in total in the other thread. */
 const INLINE_MS = 20;
 const OFF_THREAD_MS = 500;
 /** Added for each value of a publication. */
 const OFF_THREAD_MS_PER_VALUE = 2;
-const DRAFT = "2020-12";
+/** In draft 2020-12, `format` is an annotation. */
+const OPTIONS: ValidationOptions = { defaultDraft: "2020-12", formatAssertions: false, retrievalURI: SCHEMA_URI };
 /** Names of settings that an error lists. */
 const LISTED_MAX = 20;
 
 /** The arguments of the validator. */
 export interface Validation {
-  readonly schema: Schema;
-  readonly draft: typeof DRAFT;
+  /** The whole schema, which references lead to. */
+  readonly schema: SchemaObject;
+  readonly options: ValidationOptions;
+  /** The part of `schema` that a key is checked against. It gets only the property of that key, because the validator visits all. */
+  readonly entry: SchemaObject;
   /** Validated in order, up to the first invalid one. */
-  readonly instances: readonly object[];
+  readonly checks: readonly { readonly instance: object; readonly properties: object }[];
 }
 
-/** The validator's last error; null if the value is valid. */
-export type Verdict = Pick<OutputUnit, "keyword" | "instanceLocation" | "error"> | null;
+/** The validator's last error, with the subschema that has its keyword; null if the value is valid. */
+export type Verdict = (Pick<OutputUnit, "keyword" | "instanceLocation" | "error"> & { readonly rules: unknown }) | null;
 
 /** What is wrong with the value of each key; null if nothing is. */
 type Problems = Map<string, string | null>;
@@ -67,11 +73,9 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
       const unchecked = values.filter(([key]) => !known.has(key));
       const isRefused = values.some(([key]) => typeof known.get(key) === "string");
       if (unchecked.length === 0 || isRefused) return;
-      // Keys are checked one at a time, so `required`, which a schema stored before 0.11 may have, does not apply.
-      const { required: _, ...rest } = schema as Schema;
-      const validation = { schema: rest, draft: DRAFT, instances: unchecked.map(([key, value]) => ({ [key]: value })) } as const;
+      const validation = validationOf(schema, unchecked);
       const record = (found: readonly Verdict[]): void =>
-        found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict && problemOf(verdict, rest)));
+        found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict && problemOf(verdict, validation.schema)));
       try {
         record(run(() => validate(validation)));
       } catch (error) {
@@ -97,36 +101,59 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
   }
 }
 
+/** Prepares the check of values against a stored schema, which need not be valid if a release before 0.11 has stored it. */
+function validationOf(stored: unknown, values: readonly (readonly [key: string, value: unknown])[]): Validation {
+  const schema = withoutDialects(stored as SchemaObject);
+  // Keys are checked one at a time, so `required` does not apply.
+  const rules = Object.entries(schema).filter(([keyword]) => keyword === "type" || (keyword !== "properties" && KEY_RULES.test(keyword)));
+  const entry = Object.fromEntries(rules);
+  schema["$defs"] = { ...(schema["$defs"] as object), "quorate-entry": entry };
+  const all = (schema["properties"] ?? {}) as SchemaObject;
+  const checks = values.map(([key, value]) => ({
+    instance: { [key]: value },
+    properties: Object.hasOwn(all, key) ? { [key]: all[key] } : {},
+  }));
+  return { schema, options: OPTIONS, entry, checks };
+}
+
+/** Every schema is read as draft 2020-12, whichever it declares. @returns a copy, which may share its subschemas */
+function withoutDialects({ $schema: _, ...schema }: SchemaObject): SchemaObject {
+  const text = JSON.stringify(schema);
+  if (!text.includes('"$schema":')) return schema;
+  const parts = [JSON.parse(text) as SchemaObject];
+  for (const part of parts) {
+    delete part["$schema"];
+    for (const [, , subschema] of subschemasOf(part)) if (isObject(subschema)) parts.push(subschema);
+  }
+  return parts[0]!;
+}
+
 /** The validator interprets the schema instead of compiling it to code, so it also runs where `eval` is forbidden. */
-function validate({ schema, draft, instances }: Validation): Verdict[] {
-  const lookup = dereference(schema);
+function validate({ schema, options, entry, checks }: Validation): Verdict[] {
+  const validator = new Validator(schema, options);
   const verdicts: Verdict[] = [];
-  for (const instance of instances) {
-    const { valid, errors } = validateInstance(instance, narrowed(schema, instance), draft, lookup);
-    verdicts.push(valid ? null : errors.at(-1)!);
-    if (!valid) break;
+  for (const { instance, properties } of checks) {
+    const error = validator.validateAt(instance, Object.assign(entry, { properties })).errors.at(-1);
+    // The same subschema within `schema`, without the keyword.
+    const at = error?.absoluteKeywordLocation?.replace(/\/\$defs\/quorate-entry|\/[^/]*$/g, "");
+    verdicts.push(error === undefined ? null : { ...error, rules: at && validator.resolve(at) });
+    if (error !== undefined) break;
   }
   return verdicts;
 }
 
-/** The validator has no useful text for a name that the schema forbids, as with `additionalProperties: false`. */
-function problemOf({ keyword, instanceLocation, error }: NonNullable<Verdict>, { properties }: Schema): string {
+/** The validator names neither the allowed values, nor the allowed names, as with `additionalProperties: false`. */
+function problemOf({ keyword, instanceLocation, error, rules }: NonNullable<Verdict>, schema: SchemaObject): string {
+  const allowed = isObject(rules) ? JSON.stringify(rules[keyword]) : undefined;
+  if (allowed !== undefined && keyword === "enum") return `must be one of ${allowed}`;
+  if (allowed !== undefined && keyword === "const") return `must be ${allowed}`;
   if (keyword !== "false") return error;
   const [, , ...within] = instanceLocation.split("/");
   if (within.length > 0) return `the schema does not allow the field ${decodeURI(within.join("/"))}: correct its name, or remove it`;
-  const names = Object.keys(properties ?? {}).filter((name) => properties![name] !== false);
+  const names = Object.entries(schema["properties"] ?? {}).flatMap(([name, property]) => (property === false ? [] : [name]));
   const listed = names.length > LISTED_MAX ? [...names.slice(0, LISTED_MAX), "…"] : names;
   const choice = names.length === 0 ? "" : `use one of ${listed.join(", ")}, or `;
   return `the schema does not allow this setting: ${choice}add it to the schema`;
-}
-
-/** The schema without the properties of other keys, all of which the validator would visit. References still lead to the whole schema. */
-function narrowed(schema: Schema, instance: object): Schema {
-  const { properties, $recursiveAnchor } = schema;
-  if (!properties || $recursiveAnchor === true) return schema;
-  const keys = Object.keys(instance).filter((key) => Object.hasOwn(properties, key));
-  // A copy would lack the hidden fields that `dereference` has added.
-  return Object.create(schema, { properties: { value: Object.fromEntries(keys.map((key) => [key, properties[key]])) } }) as Schema;
 }
 
 /** The validator only computes, so whatever it throws is due to the schema. */
