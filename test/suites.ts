@@ -101,7 +101,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "core/store/mvcc/{copied-versions,long-range,memory-version-store}.test.ts",
       "quorate-client/hono/guarantees.test.ts",
       "runtime-browser/store.test.ts",
-      "runtime-node/{cli/render/template,snapshot/renewed}.test.ts",
+      "runtime-node/{cli/render/template,cli/render/template-results,snapshot/renewed}.test.ts",
       "runtime-worker/namespace-member.test.ts",
       "testing/test-store.test.ts",
     ],

@@ -17,6 +17,8 @@ export type Insert = (text: string, values: readonly unknown[]) => string;
 /** A value cannot be inserted at its position without changing the meaning of the file. */
 export class UnsafeValueError extends Error {
   readonly value: unknown;
+  /** The number of its placeholder. */
+  index: number | undefined;
 
   /** @param why follows the name of the value in the message */
   constructor(value: unknown, why: string) {
@@ -25,12 +27,32 @@ export class UnsafeValueError extends Error {
   }
 }
 
+/** Writes the value of one placeholder. @throws UnsafeValueError with the index */
+export function writeAt(values: readonly unknown[], index: number, write: (value: unknown) => string): string {
+  try {
+    return write(values[index]);
+  } catch (error) {
+    if (error instanceof UnsafeValueError) error.index = index;
+    throw error;
+  }
+}
+
+/** Writes the values of all placeholders in the same way. @throws UnsafeValueError with the index */
+export function replaceMarks(text: string, values: readonly unknown[], write: (value: unknown) => string): string {
+  return text.replaceAll(MARK, (_, index: string) => writeAt(values, Number(index), write));
+}
+
+/** The error for a list or an object where text is needed. */
+export function errNotScalar(value: unknown): UnsafeValueError {
+  return new UnsafeValueError(value, "is a list or an object: write its parts, or use the filter json");
+}
+
 /** Returns the text of a value. @throws UnsafeValueError for lists and objects */
 export function scalarText(value: unknown): string {
   if (typeof value !== "object" || value instanceof JsonText) return String(value);
   // Large numbers are objects too, and serialise with their original digits.
   const json = JSON.stringify(value);
-  if (/^[[{]/.test(json)) throw new UnsafeValueError(value, "is a list or an object: write its parts, or use the filter json");
+  if (/^[[{]/.test(json)) throw errNotScalar(value);
   return json;
 }
 
@@ -46,8 +68,7 @@ export function plainOnly(value: unknown, where: string): string {
 
 /** For plain text: only line breaks and other control characters are refused. */
 export const intoText: Insert = (text, values) =>
-  text.replaceAll(MARK, (_, number: string) => {
-    const value = values[Number(number)];
+  replaceMarks(text, values, (value) => {
     const written = scalarText(value);
     // oxlint-disable-next-line no-control-regex
     if (/[\0-\x08\x0a-\x1f\x7f]/.test(written)) throw new UnsafeValueError(value, "has a line break or another control character");

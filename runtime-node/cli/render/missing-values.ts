@@ -4,15 +4,21 @@
  */
 import {
   type Context,
+  Drop,
   type Emitter,
   ForTag,
   type Liquid,
+  type Operators,
   type Parser,
   type TagToken,
   type TopLevelToken,
   TypeGuards,
+  defaultOperators,
   evalToken,
+  isTruthy,
+  toValueSync,
 } from "liquidjs";
+import { TemplateError } from "./template-errors.ts";
 
 /** A filter of the engine. */
 export type Filter = (this: { readonly context: Context }, value: unknown, ...args: unknown[]) => unknown;
@@ -38,6 +44,38 @@ export function handleMissingValues(engine: Liquid): void {
     });
   }
 }
+
+/** A comparison that holds only because the engine takes a missing value for 0. It is an error, unless `and` or `or` does not need it. */
+class Undecided extends Drop {
+  override valueOf(): never {
+    throw new TemplateError("a condition compares a missing value. Test for it first, as in {% if a and a < 10 %}, or assign it a default");
+  }
+}
+
+type Operator = (left: unknown, right: unknown, context: Context) => unknown;
+
+function ordering(name: string): Operator {
+  return (left, right, context) => {
+    const holds = toValueSync((defaultOperators[name] as Operator)(left, right, context));
+    return holds === true && (left === null || right === null) ? new Undecided() : holds;
+  };
+}
+
+/** @param decisive the value of one side that decides the result */
+function connective(decisive: boolean): Operator {
+  return (left, right, context) => {
+    if ([left, right].some((side) => !(side instanceof Undecided) && isTruthy(side, context) === decisive)) return decisive;
+    return [left, right].find((side) => side instanceof Undecided) ?? !decisive;
+  };
+}
+
+/** Liquid's operators, except that a missing value is not smaller or larger than another. */
+export const OPERATORS = {
+  ...defaultOperators,
+  ...Object.fromEntries(["<", "<=", ">", ">="].map((name) => [name, ordering(name)])),
+  and: connective(false),
+  or: connective(true),
+} as Operators;
 
 /** A view of a context that shares its variables. */
 const derived = (context: Context, changes: Partial<Context>): Context => Object.assign(Object.create(context) as Context, changes);

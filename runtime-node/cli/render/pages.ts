@@ -12,7 +12,7 @@ export interface Page {
 export interface Rendered {
   readonly file: string;
   /** Undefined if the file does not exist, or is a device or a pipe. */
-  readonly before: string | undefined;
+  readonly before: Buffer | undefined;
   readonly content: string;
 }
 
@@ -27,11 +27,11 @@ export const renderPages = (pages: readonly Page[], data: Data): readonly Render
   pages.map(({ template, file }) => ({ file, before: contentOf(file), content: template.render(data) }));
 
 /** Whether the file needs to be written. */
-export const isChanged = ({ before, content }: Rendered): boolean => before !== content;
+export const isChanged = ({ before, content }: Rendered): boolean => before?.equals(Buffer.from(content)) !== true;
 
-function contentOf(file: string): string | undefined {
+function contentOf(file: string): Buffer | undefined {
   try {
-    return isStream(file) ? undefined : readFileSync(file, "utf8"); // reading a pipe could wait for ever
+    return isStream(file) ? undefined : readFileSync(file); // reading a pipe could wait for ever
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;

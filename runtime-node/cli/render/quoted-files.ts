@@ -1,13 +1,15 @@
 /** Escaping for formats with quoted words: nginx, HAProxy, shell, .env and TOML. */
 import { parseExactly } from "../../../core/exact-json.ts";
-import { BEGIN, END, type Insert, UnsafeValueError, plainOnly, scalarText } from "./escaping.ts";
+import { BEGIN, END, type Insert, UnsafeValueError, plainOnly, scalarText, writeAt } from "./escaping.ts";
 import { JsonText } from "./json-text.ts";
 
 interface QuotingContext {
   /** The enclosing quote, `#` in a comment, or empty. */
   readonly inside: "" | '"' | "'" | "#";
-  /** The part of the current word before the value. */
+  /** The first two characters of the current word before the value. */
   readonly word: string;
+  /** Whether that word has an opening parenthesis before the value. */
+  readonly hasParenthesis: boolean;
   /** The character after the value; empty at the end of the file. */
   readonly next: string;
   /** Whether `unclear` has not occurred yet. */
@@ -27,37 +29,50 @@ interface Language {
   write(value: unknown, context: QuotingContext): string;
 }
 
+/** Never looks at what it has written, because that would copy all of it for each value. */
 function inserter({ between, onlyFirst, escapes, unclear, write }: Language): Insert {
   return (text, values) => {
     const clearUntil = unclear === undefined ? -1 : text.search(unclear);
     let written = "";
-    let word = 0;
+    /** The template's text is in `written` up to here. */
+    let copied = 0;
+    let [word, hasParenthesis] = ["", false];
     let inside: QuotingContext["inside"] = "";
+    const extendWord = (part: string): void => {
+      if (word.length < 2) word = (word + part).slice(0, 2);
+      hasParenthesis ||= part.includes("(");
+    };
+    const valueAt = (begin: number, escape: (value: unknown) => string): string =>
+      writeAt(values, Number(text.slice(begin + 1, text.indexOf(END, begin))), escape);
     for (let at = 0; at < text.length; at++) {
       const char = text[at]!;
       if (char === BEGIN) {
         const end = text.indexOf(END, at);
-        const value = values[Number(text.slice(at + 1, end))];
-        const context = { inside, word: written.slice(word), next: text.charAt(end + 1), isClear: clearUntil < 0 || at < clearUntil };
-        written += inside === "#" ? inComment(value) : write(value, context);
-        at = end;
+        const context = { inside, word, hasParenthesis, next: text.charAt(end + 1), isClear: clearUntil < 0 || at < clearUntil };
+        const escaped = valueAt(at, inside === "#" ? inComment : (value) => write(value, context));
+        extendWord(escaped);
+        written += text.slice(copied, at) + escaped;
+        [at, copied] = [end, end + 1];
         continue;
       }
-      const isFirst = written.length === word;
-      written += char;
+      const isFirst = word === "";
+      extendWord(char);
       if (char === "\\" && inside !== "#" && (inside === "" || escapes.includes(inside))) {
-        if (text[at + 1] === BEGIN)
-          throw new UnsafeValueError(values[Number(text.slice(at + 2, text.indexOf(END, at)))], "comes after a backslash");
-        written += text.charAt(++at);
+        if (text[++at] === BEGIN) valueAt(at, afterBackslash);
+        extendWord(text.charAt(at));
       } else if (inside === "#") {
-        if (char === "\n") [inside, word] = ["", written.length];
+        if (char === "\n") [inside, word, hasParenthesis] = ["", "", false];
       } else if (inside !== "") {
         if (char === inside) inside = "";
-      } else if (between.test(char)) word = written.length;
+      } else if (between.test(char)) [word, hasParenthesis] = ["", false];
       else if ((char === '"' || char === "'" || char === "#") && (isFirst || !onlyFirst.includes(char))) inside = char;
     }
-    return written;
+    return written + text.slice(copied);
   };
+}
+
+function afterBackslash(value: unknown): never {
+  throw new UnsafeValueError(value, "comes after a backslash");
 }
 
 function inComment(value: unknown): string {
@@ -96,12 +111,12 @@ export const intoHaproxy: Insert = inserter({
   between: /\s/,
   onlyFirst: "",
   escapes: '"',
-  write(value, { inside, word }) {
+  write(value, { inside, word, hasParenthesis }) {
     const text = scalarText(value);
     refuse(value, text, /%/, "has a percent sign, which begins a variable of HAProxy even in quotes");
     refuseLineBreaks(value, text);
     if (word === "") refuse(value, text, /^-/, "begins with -, which makes it an option");
-    if (word.includes("(")) {
+    if (hasParenthesis) {
       refuse(value, text, /,/, "has a comma, which begins another argument");
       return plainOnly(value, "are not safe between parentheses");
     }

@@ -1,8 +1,8 @@
-import { execFileSync } from "node:child_process";
-import { linkSync, lstatSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { join } from "node:path";
-import { expect, test } from "vitest";
+import { dirname, join } from "node:path";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { canLinkFiles } from "../../../test/helpers/platform.ts";
 import { tempDir } from "../../../test/helpers/temp-dir.ts";
 import { replaceFile } from "./replace-file.ts";
@@ -33,4 +33,45 @@ test("in place, a file keeps its inode while it is created, grows and shrinks", 
     expect(await replaceFile(file, content, { inPlace: true })).toBe(true);
     expect(readFileSync(link, "utf8")).toBe(content);
   }
+});
+
+test.runIf(canLinkFiles())("links to a file that does not exist are preserved, and the file is created", async () => {
+  mkdirSync(join(folder, "run", "links"), { recursive: true });
+  symlinkSync(join("run", "links"), join(folder, "linked-folder"));
+  symlinkSync(join("..", "second"), join(folder, "run", "links", "first"));
+  symlinkSync("target", join(folder, "run", "second"));
+  await replaceFile(join(folder, "linked-folder", "first"), "new");
+  expect(readFileSync(join(folder, "run", "target"), "utf8")).toBe("new");
+  expect(lstatSync(join(folder, "linked-folder", "first")).isSymbolicLink()).toBe(true);
+});
+
+describe.runIf(spawnSync("setfacl", ["--version"]).status === 0)("with ACLs (needs setfacl)", () => {
+  const readersOf = (file: string): string => execFileSync("getfacl", ["-cnp", file], { encoding: "utf8" });
+
+  function privateFile(): string {
+    const file = join(tempDir("acl"), "file");
+    writeFileSync(file, "old", { mode: 0o640 });
+    return file;
+  }
+
+  test.each([
+    ["its own", (file: string) => ["-m", "u:4321:r,g::-", file]],
+    ["none from its directory", (file: string) => ["-dm", "u:4321:r", dirname(file)]],
+  ])("a file is replaced atomically, and has the same ACL: %s", async (_, setting) => {
+    const file = privateFile();
+    execFileSync("setfacl", setting(file));
+    const before = readersOf(file);
+    expect(await replaceFile(file, "new")).toBe(false);
+    expect([readersOf(file), readFileSync(file, "utf8")]).toEqual([before, "new"]);
+  });
+
+  test("without GNU cp, only a file with an ACL is written in place", async () => {
+    const [plain, shared, programs] = [privateFile(), privateFile(), tempDir("programs")];
+    execFileSync("setfacl", ["-m", "u:4321:r", shared]);
+    symlinkSync(execFileSync("which", ["getfacl"], { encoding: "utf8" }).trim(), join(programs, "getfacl"));
+    vi.stubEnv("PATH", programs);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect([await replaceFile(plain, "new"), await replaceFile(shared, "new")]).toEqual([false, true]);
+    expect(readersOf(shared)).toContain("user:4321:r");
+  });
 });

@@ -1,9 +1,10 @@
 /** Replaces a file: atomically if possible, and otherwise in place. */
 import { randomUUID } from "node:crypto";
 import type { Stats } from "node:fs";
-import { type FileHandle, open, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { type FileHandle, open, readlink, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
+import { basename, dirname, isAbsolute, join, sep } from "node:path";
 import { retryRename } from "../../../adapters/file-storage/retry-rename.ts";
+import { copyAccessRules } from "./access-rules.ts";
 
 const unlessAbsent = (error: NodeJS.ErrnoException): undefined => {
   if (error.code === "ENOENT") return undefined;
@@ -17,12 +18,12 @@ export interface ReplaceOptions {
   readonly inPlace?: boolean;
 }
 
-/** The file is a mount point (EBUSY), its directory is not writable, a new file cannot be given its owner, or it is open on Windows. */
+/** The file is a mount point (EBUSY), its directory is not writable, a new file cannot get its owner or ACL, or it is open on Windows. */
 const NOT_REPLACEABLE = new Set(["EBUSY", "EROFS", "EACCES", "EPERM"]);
 
 /**
- * Writes a file, preserving its owner, group and mode. Symbolic links are followed. A device or pipe, such as /dev/stdout, is written to
- * directly.
+ * Writes a file, preserving its owner, group, mode and ACL. Symbolic links are followed, also to a file that does not exist yet. A device
+ * or pipe, such as /dev/stdout, is written to directly.
  * @returns whether an existing file was overwritten in place, so that a reader may have seen a part of it
  */
 export async function replaceFile(
@@ -68,14 +69,15 @@ async function overwrite(path: string, content: Buffer): Promise<void> {
 }
 
 async function renameOver(path: string, content: string | Buffer, former: Stats | undefined, mode: number): Promise<void> {
-  const target = (await realpath(path).catch(unlessAbsent)) ?? path;
+  const target = await targetOf(path);
   const directory = dirname(target);
   // Programs that read all files of a directory, such as *.conf, do not read this one.
   const temporary = join(directory, `.${basename(target)}.${randomUUID()}`);
   const file = await open(temporary, "wx", former === undefined ? mode : 0o600);
   try {
+    if (former !== undefined) await takeOver(file, target, former);
     await file.writeFile(content);
-    if (former !== undefined) await takeOver(file, former);
+    if (former !== undefined) await file.chmod(former.mode & 0o7777); // last, because writing clears the bits setuid and setgid
     await file.sync();
     await file.close();
     await retryRename(() => rename(temporary, target));
@@ -89,8 +91,18 @@ async function renameOver(path: string, content: string | Buffer, former: Stats 
   await parent.sync().finally(() => parent.close());
 }
 
-async function takeOver(file: FileHandle, { uid, gid, mode }: Stats): Promise<void> {
+/** The file that a path leads to. `realpath` fails if it does not exist yet. The caller's `stat` has refused a cycle of links. */
+async function targetOf(path: string): Promise<string> {
+  const existing = await realpath(path).catch(unlessAbsent);
+  if (existing !== undefined) return existing;
+  const directory = await realpath(dirname(path));
+  const link = await readlink(path).catch(unlessAbsent);
+  if (link === undefined) return join(directory, basename(path));
+  return targetOf(isAbsolute(link) ? link : directory + sep + link); // `join` would resolve `..` before the links in front of it
+}
+
+async function takeOver(file: FileHandle, formerPath: string, { uid, gid }: Stats): Promise<void> {
   const created = await file.stat();
   if (created.uid !== uid || created.gid !== gid) await file.chown(uid, gid);
-  await file.chmod(mode & 0o7777);
+  if (!(await copyAccessRules(formerPath, file))) throw Object.assign(new Error(`cannot copy the ACL of ${formerPath}`), { code: "EPERM" });
 }

@@ -23,6 +23,13 @@ afterEach(() => lab.close());
 
 const both = (value: string): Promise<void> => lab.txn(txnOf([], [putOp(ascii("a"), ascii(value)), putOp(ascii("b"), ascii(value))]));
 
+async function render(text: string, kind: string): Promise<string> {
+  const path = join(tempDir("sources"), "page.liquid");
+  writeFileSync(path, text);
+  const template = new Template(path, insertFor("", kind));
+  return template.render((await lab.run(readSources(lab.client().context, template.sources))).data);
+}
+
 /** A slow client that calls `between` after its first read and before its second. */
 function clientWith(between: () => Promise<void>): LabClient {
   const client = lab.client();
@@ -39,6 +46,22 @@ test("all sources are read as of one revision", async () => {
   expect((await lab.run(readSources(context, SOURCES))).data.keys).toEqual({ a: "1", b: "1" });
 });
 
+test("many sources are read concurrently", async () => {
+  const client = lab.client();
+  client.latencyMs = () => 100;
+  const services = Array.from({ length: 200 }, (_, at): Source => ({ kind: "services", name: `s${at}` }));
+  const { data } = await lab.run(readSources(client.context, [...services, ...SOURCES]));
+  expect(data.keys).toEqual({ a: "1", b: "1" });
+  expect(new Set(client.calls.map(({ at }) => at)).size).toBe(3);
+});
+
+test("the numbers in meta keep their digits, and a key that is not UTF-8 is refused", async () => {
+  const instance = ascii('{"address":"10.0.0.1","port":80,"meta":{"id":123456789012345678,"v":1.10}}');
+  await lab.run(lab.txn(txnOf([], [putOp(ascii("/quorate/services/web/a"), instance), putOp(ascii("c\u00FF"), ascii("1"))])));
+  expect(await render("{{ services.web[0].meta | json }}", "text")).toBe('{"id":123456789012345678,"v":1.10}');
+  await expect(render("{{ under.c[0].name }}", "text")).rejects.toThrow("under.c[0].name is not text in UTF-8");
+});
+
 test("sources are read again if that revision is compacted meanwhile", async () => {
   const { context } = clientWith(async () => {
     await both("2");
@@ -49,16 +72,10 @@ test("sources are read again if that revision is compacted meanwhile", async () 
 
 test.each(["json", "yaml", "toml", "xml", "env", "text"])("a binary value is refused by name in a file of type %s", async (kind) => {
   await lab.run(lab.txn(txnOf([], [putOp(ascii("a"), ascii("\u00FFx"))])));
-  const path = join(tempDir("sources"), "page.liquid");
-  const render = async (text: string): Promise<string> => {
-    writeFileSync(path, text);
-    const template = new Template(path, insertFor("", kind));
-    return template.render((await lab.run(readSources(lab.client().context, [...SOURCES, { kind: "under", name: "a" }]))).data);
-  };
-  await expect(render("{{ keys.a }}")).rejects.toThrow("page.liquid: keys.a is not text in UTF-8");
-  await expect(render("{{ under.a[0].value }}")).rejects.toThrow("under.a[0].value is not text in UTF-8");
-  await expect(render("{{ keys.a | upcase }}")).rejects.toThrow("is not text in UTF-8");
-  expect(await render("{% if keys.a %}{{ keys.b }}{% endif %}")).toMatch(/^"?1"?$/);
+  await expect(render("{{ keys.a }}", kind)).rejects.toThrow("page.liquid: keys.a is not text in UTF-8");
+  await expect(render("{{ under.a[0].value }}", kind)).rejects.toThrow("under.a[0].value is not text in UTF-8");
+  await expect(render("{{ keys.a | upcase }}", kind)).rejects.toThrow("is not text in UTF-8");
+  expect(await render("{% if keys.a %}{{ keys.b }}{% endif %}", kind)).toMatch(/^"?1"?$/);
 });
 
 test("changes are debounced, and arrive even if their history is compacted", async () => {

@@ -11,7 +11,7 @@ import { configPrefix } from "../../../core/recipes/config/config.ts";
 import { parseConfigValue, plainTextOf } from "../../../core/recipes/config/values.ts";
 import { type FollowOptions, follow } from "../../../core/recipes/follow.ts";
 import { nameOfKey, nameOfSegment } from "../../../core/recipes/names.ts";
-import { isCompacted, withRetries } from "../../../core/recipes/retry.ts";
+import { isCompacted, readKeys } from "../../../core/recipes/retry.ts";
 import { keysUnder, oneKey, readOf } from "../../../core/recipes/requests.ts";
 import { entryIn } from "../../../core/recipes/registry/registry.ts";
 import { type Instance, instanceOf, servicePrefix } from "../../../core/recipes/registry/services.ts";
@@ -50,6 +50,9 @@ interface ReadSourcesOptions {
   readonly until?: number;
 }
 
+/** As many as fit into one batch of the v1 API. */
+const CONCURRENT_READS = 128;
+
 /** Whether no source has a value. */
 export function isEmpty({ services, config, keys, under }: Data): boolean {
   return [services, keys, under, ...(Object.values(config) as object[])].every((byName) => Object.keys(byName).length === 0);
@@ -69,10 +72,14 @@ export async function readSources(context: RecipeContext, sources: readonly Sour
 async function readOnce(context: RecipeContext, sources: readonly Source[], options: ReadSourcesOptions): Promise<Snapshot> {
   const data: Data = { services: named(), config: named(), keys: named(), under: named() };
   let revision = 0;
-  for (const source of sources) {
-    const read = await withRetries(context, () => context.store.range(readOf(rangeOf(source), { revision }), options), options);
-    revision ||= read.revision;
-    add(data, source, read.kvs);
+  for (let from = 0; from < sources.length;) {
+    // The first read chooses the revision. The client sends concurrent reads in one request.
+    const group = sources.slice(from, from + (from === 0 ? 1 : CONCURRENT_READS));
+    const requests = group.map((source) => readOf(rangeOf(source), { revision }));
+    const reads = await Promise.all(requests.map((request) => readKeys(context, request, options)));
+    revision ||= reads[0]!.revision;
+    for (const [at, source] of group.entries()) add(data, source, reads[at]!.kvs);
+    from += group.length;
   }
   return { data, revision };
 }
@@ -153,7 +160,7 @@ function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void
       if (kvs[0] !== undefined) data.keys[name!] = textIn(kvs[0].value);
       return;
     case "under":
-      if (kvs.length > 0) data.under[name!] = kvs.map((kv) => keyUnder(name!, kv));
+      if (kvs.length > 0) data.under[name!] = kvs.map((kv) => keyUnder(utf8Encode(name!), kv));
   }
 }
 
@@ -179,13 +186,13 @@ export class BinaryValue {
   }
 }
 
-function textIn(value: Bytes): string | BinaryValue {
+/** The text in bytes, unless they are not UTF-8. */
+export function textIn(value: Bytes): string | BinaryValue {
   return plainTextOf(value) ?? new BinaryValue(value);
 }
 
-function keyUnder(prefix: string, { key, value }: KeyValue): object {
-  const whole = utf8Decode(key);
-  return { key: whole, name: whole.slice(prefix.length), value: textIn(value) };
+function keyUnder(prefix: Bytes, { key, value }: KeyValue): object {
+  return { key: textIn(key), name: textIn(key.slice(prefix.length) as Bytes), value: textIn(value) };
 }
 
 function addServices(services: Record<string, unknown>, kvs: readonly KeyValue[]): void {
@@ -194,12 +201,20 @@ function addServices(services: Record<string, unknown>, kvs: readonly KeyValue[]
     const entry = entryIn(ascii(kv.key.slice(0, kv.key.lastIndexOf("/") + 1)), kv);
     const instance = entry && instanceOf(entry);
     const name = nameOfKey("services", kv.key);
-    if (instance !== undefined && name !== undefined) all.set(name, [...(all.get(name) ?? []), instance]);
+    if (instance === undefined || name === undefined) continue;
+    if (!all.has(name)) all.set(name, []);
+    all.get(name)!.push(withExactMeta(instance, kv.value));
   }
   for (const [name, instances] of all) {
     const shown = unsliced(inService(instances)).toSorted((a, b) => (a.id < b.id ? -1 : 1));
     if (shown.length > 0) services[name] = shown.map((one) => ({ ...one, authority: authorityOf(one) }));
   }
+}
+
+/** Other readers of instances get JavaScript's numbers. */
+function withExactMeta(instance: Instance, stored: Bytes): Instance {
+  if (Object.keys(instance.meta).length === 0) return instance;
+  return { ...instance, meta: (parseExactly(utf8Decode(stored)) as Pick<Instance, "meta">).meta };
 }
 
 function addConfig(config: Record<string, unknown>, kvs: readonly KeyValue[]): void {

@@ -1,7 +1,8 @@
 /** Escaping for YAML, JSON, XML and HTML. */
-import { type Scalar, parseAllDocuments, visit } from "yaml";
-import { BEGIN, type Insert, MARK, UnsafeValueError, plainOnly, scalarText } from "./escaping.ts";
+import { LineCounter, type Scalar, parseAllDocuments, visit } from "yaml";
+import { BEGIN, type Insert, MARK, UnsafeValueError, plainOnly, replaceMarks, scalarText, writeAt } from "./escaping.ts";
 import { JsonText } from "./json-text.ts";
+import { TemplateError } from "./template-errors.ts";
 
 /** Text that is safe without quotes in any position. */
 const PLAIN_YAML = /^[\p{L}\p{N}_./@+-]*[\p{L}\p{N}]$/u;
@@ -12,17 +13,18 @@ const jsonText = (value: unknown): string =>
 
 /**
  * Uses the parser to locate scalars in any quoting style. A scalar that consists of a single value keeps its type; others become strings.
+ * @param language for messages
  * @param whole writes a value that is a whole scalar
  */
-function intoScalars(text: string, values: readonly unknown[], whole: (value: unknown) => string): string {
+function intoScalars(text: string, values: readonly unknown[], language: string, whole: (value: unknown) => string): string {
   let written = "";
   let from = 0;
   const rest = (part: string): string =>
-    part.replaceAll(MARK, (_, number: string) => plainOnly(values[Number(number)], "are not safe in comments, tags and anchors"));
+    replaceMarks(part, values, (value) => plainOnly(value, "are not safe in comments, tags and anchors"));
   const filled = (source: string, isPlain: boolean): string => {
     const [mark, number] = [...source.matchAll(MARK)][0]!;
-    if (isPlain && mark === source) return whole(values[Number(number)]);
-    const joined = source.replaceAll(MARK, (_, one: string) => scalarText(values[Number(one)]));
+    if (isPlain && mark === source) return writeAt(values, Number(number), whole);
+    const joined = replaceMarks(source, values, scalarText);
     return isPlain && PLAIN_YAML.test(joined) ? joined : jsonText(joined);
   };
   const scalar = (node: Scalar): void => {
@@ -33,21 +35,33 @@ function intoScalars(text: string, values: readonly unknown[], whole: (value: un
     written += rest(text.slice(from, begin)) + filled(source, node.type === "PLAIN") + line;
     from = end;
   };
-  for (const document of parseAllDocuments(text, { uniqueKeys: false })) {
-    if (document.errors[0] !== undefined) throw new SyntaxError(document.errors[0].message);
+  const lineCounter = new LineCounter();
+  for (const document of parseAllDocuments(text, { uniqueKeys: false, prettyErrors: false, lineCounter })) {
+    const [error] = document.errors;
+    if (error !== undefined) throw errSyntax(language, `${error.code} in its line ${lineCounter.linePos(error.pos[0]).line}`);
     visit(document, { Scalar: (_, node) => scalar(node) });
   }
   return written + rest(text.slice(from));
 }
 
+/** The messages of parsers quote the text, and so its values. @param detail quotes nothing */
+function errSyntax(language: string, detail: string | undefined): TemplateError {
+  const advice = "Check the punctuation of the template, or look at the result with --as text --dry-run";
+  return new TemplateError(`the result is not valid ${language}${detail === undefined ? "" : ` (${detail})`}. ${advice}`);
+}
+
 /** The result of the filter `json` is written on one line, because further lines would need the indentation of their position. */
 export const intoYaml: Insert = (text, values) =>
-  intoScalars(text, values, (value) => jsonText(value instanceof JsonText ? value.decoded() : value));
+  intoScalars(text, values, "YAML", (value) => jsonText(value instanceof JsonText ? value.decoded() : value));
 
 /** JSON is a subset of YAML. */
 export const intoJson: Insert = (text, values) => {
-  const written = intoScalars(text, values, (value) => (value instanceof JsonText ? scalarText(value) : jsonText(value)));
-  JSON.parse(written);
+  const written = intoScalars(text, values, "JSON", (value) => (value instanceof JsonText ? scalarText(value) : jsonText(value)));
+  try {
+    JSON.parse(written);
+  } catch (error) {
+    throw errSyntax("JSON", /\(line \d+ column \d+\)$/.exec((error as Error).message)?.[0].slice(1, -1));
+  }
   return written;
 };
 
@@ -60,11 +74,9 @@ const ENTITIES: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", 
 
 /** In text and in attributes with quotes, entities can stand for every character. */
 export const intoMarkup: Insert = (text, values) => {
-  const escaped = (part: string): string => part.replaceAll(MARK, (_, number: string) => entitiesFor(values[Number(number)]));
+  const escaped = (part: string): string => replaceMarks(part, values, entitiesFor);
   const strict = (part: string): string =>
-    part.replaceAll(MARK, (_, number: string) =>
-      plainOnly(values[Number(number)], "are only safe in text, and in attributes with quotes around them"),
-    );
+    replaceMarks(part, values, (value) => plainOnly(value, "are only safe in text, and in attributes with quotes around them"));
   let written = "";
   let from = 0;
   for (const { index, 0: part } of text.matchAll(MARKUP)) {

@@ -128,7 +128,7 @@ function requirePathIn(check: string | undefined): void {
 const COMPARE_MS = 10_000;
 
 const differenceIn = ({ file, before, content }: Rendered): string =>
-  createTwoFilesPatch(before === undefined ? "/dev/null" : file, file, before ?? "", content, undefined, undefined, {
+  createTwoFilesPatch(before === undefined ? "/dev/null" : file, file, before?.toString() ?? "", content, undefined, undefined, {
     context: 3,
     timeout: COMPARE_MS,
   }) ?? `${file}: too many lines differ to show them\n`;
