@@ -71,7 +71,9 @@ export function internalErrorReply(path: string): ApiReply {
 }
 
 export function bodyTooLargeReply(path: string): ApiReply {
-  return faultReply(path, { status: 413, code: 3, reason: "requestTooLarge", message: "etcdserver: request is too large" });
+  // etcd's clients compare the message.
+  const limit = path.startsWith("/v1/") ? ": the limit is --max-request-bytes, 1.5 MiB by default" : "";
+  return faultReply(path, { status: 413, code: 3, reason: "requestTooLarge", message: `etcdserver: request is too large${limit}` });
 }
 
 /** For a call in a batch. A request of its own is refused by its transport. */

@@ -65,7 +65,7 @@ export function problemOf(error: QuorateError): Problem {
     type: TYPE + snakeCase(reason),
     title: statusText(status),
     status,
-    detail: reason === "userEmpty" && error.message === errUserEmpty().message ? "no valid credentials were sent" : error.message,
+    detail: detailOf(error),
     code: snakeCase(reason),
     ...(typeof field === "string" ? { field } : {}),
     // A client that half-closes its connection reads this, and its write may be in flight. A result that was not retained may have been a
@@ -75,6 +75,12 @@ export function problemOf(error: QuorateError): Problem {
   } as const;
   // The standard fields come first for readers, and again last, so that no detail can overwrite them.
   return { ...standard, ...Object.fromEntries(extra), ...standard };
+}
+
+/** etcd's clients compare its messages, so only a problem can say more. */
+function detailOf({ reason, message, details: { allowed } }: QuorateError): string {
+  if (reason === "userEmpty" && message === errUserEmpty().message) return "no valid credentials were sent";
+  return typeof allowed === "string" ? `${message}: the limit is ${allowed}` : message;
 }
 
 /**

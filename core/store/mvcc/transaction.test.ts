@@ -44,14 +44,20 @@ describe("checkTxn()", () => {
     expect(refusal(() => checkTxn({ compare, success: [], failure: [] }, 128))).toBe("emptyKey");
   });
 
-  test("limits the length of each list, and nested lists to the limit minus the longest outer list", () => {
+  test("limits the length of each list, however many lists are around it", () => {
     const many = (count: number) => Array.from({ length: count }, () => range("a"));
     expect([refused(many(128), many(128)), refused(many(129)), refused([], many(129))]).toEqual(["none", "tooManyOps", "tooManyOps"]);
-    expect([refused([txn(many(127))]), refused([txn(many(128))]), refused([txn([txn(many(127))])])]).toEqual([
+    const full = txn(many(128));
+    expect([refused([full, full]), refused([...many(127), txn([full])]), refused([txn(many(129))])]).toEqual([
+      "none",
       "none",
       "tooManyOps",
-      "tooManyOps",
     ]);
+  });
+
+  test("limits the nesting to as many levels as a list has operations", () => {
+    const within = (levels: number): ReturnType<typeof txn> => txn([levels === 1 ? range("a") : within(levels - 1)]);
+    expect([refused([within(127)]), refused([within(128)])]).toEqual(["none", "tooManyOps"]);
   });
 
   test("refuses keys that are written twice, or written and deleted", () => {

@@ -84,12 +84,13 @@ export const allTxnOpsMax = (maxTxnOps = USUAL_TXN_OPS): number => LISTS_MAX * M
 
 /**
  * Validates a transaction.
- * @param maxTxnOps maximum length of each list in a transaction; for nested transactions, the length of the longest list is subtracted
+ * @param maxTxnOps maximum length of each list in a transaction, also in a nested one, and maximum number of levels
  * @throws QuorateError emptyKey, valueProvided, leaseProvided, tooManyOps, duplicateKey
  */
 export function checkTxn(request: TxnRequest, maxTxnOps: number): void {
-  checkTxnForm(request, maxTxnOps);
-  if (operationsIn(request) > allTxnOpsMax(maxTxnOps)) throw errTooManyOps();
+  checkTxnForm(request, maxTxnOps, 1);
+  const allMax = allTxnOpsMax(maxTxnOps);
+  if (operationsIn(request) > allMax) throw errTooManyOps({ allowed: `${allMax} operations and comparisons in all branches together` });
   checkDuplicates(request);
 }
 
@@ -100,15 +101,25 @@ export function operationsIn({ compare, success, failure }: TxnRequest): number 
   return count;
 }
 
-function checkTxnForm(request: TxnRequest, maxTxnOps: number): void {
-  const longest = Math.max(request.compare.length, request.success.length, request.failure.length);
-  if (longest > maxTxnOps) throw errTooManyOps();
-  for (const compare of request.compare) if (compare.key === EMPTY) throw errEmptyKey();
-  for (const operation of request.success) checkOperationForm(operation, maxTxnOps - longest);
-  for (const operation of request.failure) checkOperationForm(operation, maxTxnOps - longest);
+/** Checks the lists of one transaction, without those nested in it. @param level 1 for the outermost @throws QuorateError tooManyOps */
+export function checkTxnLists(
+  { compare, success, failure }: Readonly<Record<"compare" | "success" | "failure", readonly unknown[]>>,
+  maxTxnOps: number,
+  level: number,
+): void {
+  const longest = Math.max(compare.length, success.length, failure.length);
+  if (longest > maxTxnOps) throw errTooManyOps({ allowed: `${maxTxnOps} comparisons, and as many operations in each branch` });
+  if (longest > 0 && level > maxTxnOps) throw errTooManyOps({ allowed: `${maxTxnOps} levels of transactions` });
 }
 
-function checkOperationForm(operation: Operation, maxTxnOps: number): void {
+function checkTxnForm(request: TxnRequest, maxTxnOps: number, level: number): void {
+  checkTxnLists(request, maxTxnOps, level);
+  for (const compare of request.compare) if (compare.key === EMPTY) throw errEmptyKey();
+  for (const operation of request.success) checkOperationForm(operation, maxTxnOps, level);
+  for (const operation of request.failure) checkOperationForm(operation, maxTxnOps, level);
+}
+
+function checkOperationForm(operation: Operation, maxTxnOps: number, level: number): void {
   switch (operation.op) {
     case "range":
       return checkRange(operation);
@@ -117,7 +128,7 @@ function checkOperationForm(operation: Operation, maxTxnOps: number): void {
     case "delete":
       return checkDelete(operation);
     case "txn":
-      return checkTxnForm(operation, maxTxnOps);
+      return checkTxnForm(operation, maxTxnOps, level + 1);
     case "append":
       return;
   }

@@ -5,7 +5,7 @@
 import type * as z from "zod";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { hasCachedJson, namesOf } from "../../../json/dense-values.ts";
-import { errRequestTooLarge } from "../../../errors.ts";
+import { type QuorateError, errRequestTooLarge } from "../../../errors.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import type { Compare, Operation, TxnRequest } from "../../../store/command.ts";
 import { FIELD_MESSAGES, badField } from "./field-messages.ts";
@@ -61,6 +61,8 @@ function* listsInSteps<T extends object>(schema: z.ZodType<T>, json: unknown, pa
   return txn;
 }
 
+export const errBodyTooLarge = (maxRequestBytes: number): QuorateError => errRequestTooLarge({ allowed: `${maxRequestBytes} bytes` });
+
 /**
  * Keys and values count with their decoded size, without the overhead of base64 and escapes.
  * @param bytes size of the text @throws QuorateError requestTooLarge
@@ -79,7 +81,7 @@ export function* checkTxnsSize(json: unknown, bytes: number, maxRequestBytes: nu
         yield* add(part[field], field);
       }
     } else size++;
-    if (size > maxRequestBytes) throw errRequestTooLarge();
+    if (size > maxRequestBytes) throw errBodyTooLarge(maxRequestBytes);
     yield;
   }
   yield* add(json, "");

@@ -6,7 +6,7 @@
  * `bytesAtMost` is an upper bound for the size of the request in protobuf, so that the exact size is only calculated for large requests.
  */
 import { EMPTY } from "../../../bytes/bytes.ts";
-import { errEmptyKey, errInvalidSortOption, errKeyNotFound, errNotStreamed, errTooManyOps } from "../../../errors.ts";
+import { errEmptyKey, errInvalidSortOption, errKeyNotFound, errNotStreamed } from "../../../errors.ts";
 import { unreachable } from "../../../invariant.ts";
 import type { Member } from "../../../replica/member.ts";
 import {
@@ -22,7 +22,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "../../../store/command.ts";
-import { checkDelete, checkPut, checkRange, checkTxn, isReadOnly } from "../../../store/mvcc/transaction.ts";
+import { checkDelete, checkPut, checkRange, checkTxn, checkTxnLists, isReadOnly } from "../../../store/mvcc/transaction.ts";
 import { isLong, hasLazyList, listsOf, mayBeLong, replacedBy } from "../../../store/long-result.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../../store/mvcc/range-request.ts";
@@ -282,12 +282,11 @@ function operationOf({ requestRange, requestPut, requestDeleteRange, requestTxn 
 }
 
 /** Finds the first error in etcd's order, for a transaction that cannot be converted. @throws QuorateError */
-function checkInOrder({ compare, success, failure }: TxnRequestMessage, maxTxnOps: number): void {
-  const longest = Math.max(compare.length, success.length, failure.length);
-  if (longest > maxTxnOps) throw errTooManyOps();
+function checkInOrder({ compare, success, failure }: TxnRequestMessage, maxTxnOps: number, level = 1): void {
+  checkTxnLists({ compare, success, failure }, maxTxnOps, level);
   for (const { key } of compare) if (key === EMPTY) throw errEmptyKey();
   for (const message of [...success, ...failure]) {
-    if (message.requestTxn !== null) checkInOrder(message.requestTxn, maxTxnOps - longest);
+    if (message.requestTxn !== null) checkInOrder(message.requestTxn, maxTxnOps, level + 1);
     else {
       const operation = operationOf(message);
       if (operation.op === "range") checkRange(operation);
