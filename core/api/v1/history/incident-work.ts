@@ -204,13 +204,13 @@ class Scan {
     const before = acquisitionCache.get(store);
     const found = new Map<Bytes, Acquisition>();
     for (const { kind, participants } of queues) {
-      const history = new WaitQueueHistory(store, kind, participants[0]!.stored.key);
+      const history = new WaitQueueHistory(this.#services, kind, participants[0]!.stored.key);
       let last = 0;
       for (const { holds, number: requested, since: reported, stored } of participants) {
         if (!holds || this.#isFresh({ since: writtenAt(store, requested) ?? reported ?? 0 })) continue;
         let acquired = before?.get(stored.key);
         if (acquired?.requested !== requested) {
-          const revision = history.acquiredAt(stored, last);
+          const revision = await history.acquiredAt(stored, last);
           acquired = { requested, revision, since: writtenAt(store, revision) ?? reported };
           await this.#services.scheduler.pause();
         }
