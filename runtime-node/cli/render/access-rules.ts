@@ -21,7 +21,8 @@ const ACL_ENTRY = /^(user:| *\d+: )/m;
  */
 export async function copyAccessRules(from: string, to: FileHandle): Promise<boolean> {
   if (process.platform === "linux") {
-    const { isDone, output } = await run(["cp", "--attributes-only", "--preserve=all", from, "/proc/self/fd/3"], to.fd);
+    const copy = ["cp", "--attributes-only", "--preserve=all", "--no-preserve=timestamps"];
+    const { isDone, output } = await run([...copy, from, "/proc/self/fd/3"], to.fd);
     if (isDone || output.includes("permissions for")) return isDone;
   }
   const list = LIST_ACL[process.platform];

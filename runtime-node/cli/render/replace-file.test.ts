@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -74,4 +74,12 @@ describe.runIf(spawnSync("setfacl", ["--version"]).status === 0)("with ACLs (nee
     expect([await replaceFile(plain, "new"), await replaceFile(shared, "new")]).toEqual([false, true]);
     expect(readersOf(shared)).toContain("user:4321:r");
   });
+});
+
+test("a file that becomes empty gets a new modification time", async () => {
+  const file = join(folder, "emptied");
+  writeFileSync(file, "old");
+  utimesSync(file, 1, 1);
+  await replaceFile(file, "");
+  expect(lstatSync(file).mtimeMs).toBeGreaterThan(1_000);
 });
