@@ -7,10 +7,20 @@
 interface ExactJson {
   parse(text: string, reviver: (key: string, value: unknown, context?: { readonly source?: string }) => unknown): unknown;
   rawJSON?(text: string): unknown;
+  isRawJSON?(value: unknown): boolean;
 }
 
-/** Matches numbers that may not round-trip: many digits, a trailing decimal zero, or an exponent. May also match inside strings. */
-const AT_RISK = /\d{16}|\.\d*0(?!\d)|\d[eE]|-0(?![\d.])/;
+/** The start of a number with many digits, a trailing decimal zero, an exponent or a need for one, or of -0. May also match in a string. */
+const AT_RISK = /(?:^|[:,[])\s*(?:-0(?![\d.])|-?(?:[\d.]{16}|\d+\.\d*0(?!\d)|[\d.]+[eE]|0\.0{6}))/;
+
+/** Whether `JSON.stringify(JSON.parse(text))` may write a number differently. */
+export const mayChangeNumbers = (text: string): boolean => AT_RISK.test(text);
+
+/** A value that `JSON.stringify` writes as this number. */
+export const rawNumber = (text: string): unknown => (JSON as ExactJson).rawJSON?.(text) ?? Number(text);
+
+/** Whether a value is a number that `parseExactly` has kept as text. */
+export const isRawNumber = (value: unknown): value is { readonly rawJSON: string } => (JSON as ExactJson).isRawJSON?.(value) === true;
 
 /**
  * @returns the result of `JSON.parse`, with a `JSON.rawJSON` object for each number that would not round-trip. Only for serialising
@@ -18,9 +28,9 @@ const AT_RISK = /\d{16}|\.\d*0(?!\d)|\d[eE]|-0(?![\d.])/;
  */
 export function parseExactly(text: string): unknown {
   const host = JSON as ExactJson;
-  if (host.rawJSON === undefined || !AT_RISK.test(text)) return JSON.parse(text);
+  if (host.rawJSON === undefined || !mayChangeNumbers(text)) return JSON.parse(text);
   return host.parse(text, (_, value, context) => {
     const source = context?.source;
-    return typeof value === "number" && source !== undefined && String(value) !== source ? host.rawJSON!(source) : value;
+    return typeof value === "number" && source !== undefined && String(value) !== source ? rawNumber(source) : value;
   });
 }

@@ -2,11 +2,9 @@
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import type { ConfigChange } from "../../core/recipes/config/config.ts";
-import { roundingWarning } from "../../core/recipes/config/long-integers.ts";
 import { parseConfigValue } from "../../core/recipes/config/values.ts";
 import type { StandardSchema } from "../keys/values.ts";
-import { warnOnce } from "../warnings.ts";
-import { chooseIntegerForms, longIntegersIn, withQuotes } from "./integer-forms.ts";
+import { chooseIntegerForms } from "../keys/integer-forms.ts";
 
 /** A reason why a state is invalid. */
 export interface ConfigIssue {
@@ -47,20 +45,14 @@ function takesText(schema: SchemaOrCodec): boolean {
 
 /** Applies a schema to stored values, and never throws. See integer-forms.ts for long integers. */
 export async function checkState<T>(schema: StandardSchema<unknown, T>, entries: Entries): Promise<Checked<T>> {
-  const all = Array.from(entries, ([key, { value }]) => ({ key, value, integers: longIntegersIn(value, [key]) }));
-  const { outcome, rounded } = await chooseIntegerForms<Checked<T>>(
-    all.flatMap(({ integers }) => integers),
-    (isString) => {
-      const input = all.map(({ key, value, integers }) => [key, inputOf(withQuotes(value, integers.filter(isString)))] as const);
-      return validate(schema, Object.fromEntries(input));
-    },
+  const all = [...entries];
+  return chooseIntegerForms(
+    () => Object.fromEntries(all.map(([key, { value }]) => [key, inputOf(value)])),
+    (input) => validate(schema, input),
   );
-  for (const key of new Set(rounded.map(({ path }) => path[0]!)))
-    warnOnce(roundingWarning(`the configuration key ${JSON.stringify(key)}`), `rounding ${key}`);
-  return outcome;
 }
 
-async function validate<T>(schema: StandardSchema<unknown, T>, input: object): Promise<Checked<T>> {
+async function validate<T>(schema: StandardSchema<unknown, T>, input: unknown): Promise<Checked<T>> {
   try {
     const result = await schema["~standard"].validate(input);
     if (result.issues === undefined) return { values: result.value };
@@ -81,7 +73,7 @@ function issuesOf({ message, path = [], keys }: { message: string; path?: readon
 
 /** A binary value is passed on, because a default would otherwise replace it unnoticed. */
 function inputOf(stored: Bytes): unknown {
-  const value = parseConfigValue(stored, JSON.parse);
+  const value = parseConfigValue(stored);
   return value === undefined ? toUint8Array(stored) : value;
 }
 

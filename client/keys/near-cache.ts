@@ -8,6 +8,7 @@
  * A Worker ends the watch together with the request in which it began. The next use of the cache notices that, marks the state as stale, and
  * begins a new watch.
  */
+import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Attempt, type StaleOptions, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
@@ -15,12 +16,18 @@ import { type BadValue, type Decoded, logBadValue } from "./decode.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
-/** The persisted state of a cache. Values are saved in decoded form. */
+/** The persisted state of a cache. A storage keeps it as it is, for example as JSON. */
 export interface SavedCache {
   /** Revision as of which the entries are complete. */
   revision: number;
-  /** All cached entries. */
-  entries: readonly Entry<unknown>[];
+  /** All cached entries, with the bytes of their values. Decoded values would lose their classes in a storage. */
+  encoded: readonly Entry<Bytes>[];
+}
+
+/** A value, and its stored form if the cache is saved. */
+interface Cached<T> {
+  readonly value: T;
+  readonly bytes: Bytes | undefined;
 }
 
 /** Persists a cache across restarts. `quorate-client/idb` implements it for browsers. */
@@ -48,11 +55,12 @@ const SAVE_MS = 1_000;
 
 /** A local copy of the keys under a prefix, kept up to date. */
 export class NearCache<T> implements AsyncDisposable {
-  readonly #keys: Keys<T, never>;
+  readonly #keys: Keys<Cached<T>, never>;
   readonly #host: RecipeContext["host"];
   readonly #options: NearCacheOptions;
   readonly #watch: WatchSupervisor;
   #entries = new Map<string, Entry<T>>();
+  readonly #bytes = new WeakMap<Entry<T>, Bytes>();
   /** Keys whose current value cannot be decoded. They keep their last valid entry. */
   readonly #invalid = new Set<string>();
   #revision = 0;
@@ -68,7 +76,10 @@ export class NearCache<T> implements AsyncDisposable {
   /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
   constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
     refuseUnknown("nearCache", options, ["storage", "name", "onChange", "onStale", "onError"]);
-    this.#keys = keys;
+    this.#keys = keys.withCodec<Cached<T>, never>((codec) => ({
+      encode: (value) => codec.encode(value),
+      decode: async (bytes) => ({ value: await codec.decode(bytes), bytes: options.storage && bytes }),
+    }));
     this.#host = host;
     this.#options = options;
     const what = options.onError ? undefined : `the cache of ${JSON.stringify(keys.prefix)}`;
@@ -168,27 +179,41 @@ export class NearCache<T> implements AsyncDisposable {
 
   async #load(): Promise<void> {
     const saved = await this.#options.storage?.load(this.#name);
-    if (saved === undefined || this.#hasFollowed) return;
-    this.#entries = new Map(saved.entries.map((entry) => [entry.key, entry as Entry<T>]));
+    // Releases before 0.11 saved decoded values, whose types are lost.
+    if (saved?.encoded === undefined) return;
+    const entries = new Map<string, Entry<T>>();
+    // If the codec now refuses a value, nothing is loaded: the others alone are a state that the store has never had.
+    for (const entry of saved.encoded) {
+      const decoded = await this.#keys.at(entry.key).decode!(entry.value);
+      entries.set(entry.key, this.#entryOf(entry, decoded));
+    }
+    if (this.#hasFollowed) return;
+    this.#entries = entries;
     this.#revision = saved.revision;
     this.#hasState = true;
     this.#watch.changed();
   }
 
-  #apply(step: WatchStep<Decoded<T>>): BadValue[] {
+  #entryOf(fields: Entry<unknown>, { value, bytes }: Cached<T>): Entry<T> {
+    const entry = { ...fields, value };
+    if (bytes !== undefined) this.#bytes.set(entry, bytes);
+    return entry;
+  }
+
+  #apply(step: WatchStep<Decoded<Cached<T>>>): BadValue[] {
     const badValues: BadValue[] = [];
     const before = this.#entries;
     if (step.kind === "reset") {
       this.#entries = new Map();
       this.#invalid.clear();
     }
-    const changes: readonly Change<Decoded<T>>[] =
+    const changes: readonly Change<Decoded<Cached<T>>>[] =
       step.kind === "reset" ? step.entries.map((entry) => ({ type: "put", key: entry.key, entry })) : step.changes;
     for (const change of changes) {
       const { key } = change;
       this.#invalid.delete(key);
       if (change.type === "delete") this.#entries.delete(key);
-      else if ("value" in change.entry.value) this.#entries.set(key, { ...change.entry, value: change.entry.value.value });
+      else if ("value" in change.entry.value) this.#entries.set(key, this.#entryOf(change.entry, change.entry.value.value));
       else {
         badValues.push(change.entry.value);
         this.#invalid.add(key);
@@ -213,7 +238,10 @@ export class NearCache<T> implements AsyncDisposable {
   async #save(): Promise<void> {
     this.#saveScheduledBy = undefined;
     try {
-      await this.#options.storage?.save(this.#name, { revision: this.#revision, entries: this.entries() });
+      await this.#options.storage?.save(this.#name, {
+        revision: this.#revision,
+        encoded: this.entries().map((entry) => ({ ...entry, value: this.#bytes.get(entry)! })),
+      });
     } catch (error) {
       this.#report("the storage", error);
     }

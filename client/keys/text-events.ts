@@ -6,7 +6,7 @@ import { type SyncCodec, json, text } from "./values.ts";
 /** A message of a subscription, with its keys and values as text. */
 export type TextSubscriptionEvent = SubscriptionEvent<string> | MessageDeadEvent<string>;
 
-/** The messages of a subscription, with keys and values as text. As with `text`, invalid UTF-8 becomes U+FFFD. */
+/** The messages of a subscription, with keys and values as text. Reading a `key` or `value` that is not UTF-8 throws `badValue`. */
 export const textEvents: SyncCodec<TextSubscriptionEvent> = {
   encode: (event) => json().encode(event),
   decode(body) {
@@ -21,6 +21,8 @@ export const textEvents: SyncCodec<TextSubscriptionEvent> = {
 function decodeFields(fields: { key?: EventBytes; value?: EventBytes | null }): void {
   for (const name of ["key", "value"] as const) {
     const field = fields[name];
-    if (typeof field === "object" && field !== null) fields[name] = text.decode(atob(field.base64) as Bytes);
+    if (typeof field !== "object" || field === null) continue;
+    // A handler that does not use these bytes still gets its event.
+    Object.defineProperty(fields, name, { get: () => text.decode(atob(field.base64) as Bytes) });
   }
 }

@@ -13,6 +13,7 @@ import { operationStore } from "../operations/operation.ts";
 import { addTxn } from "../operations/uncommitted.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../../core/recipes/requests.ts";
+import { decodeText, encodeText, plainTextOf } from "../../core/values/text.ts";
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../../core/store/command.ts";
 import type { TxnOptions, ClientStore } from "../wire/wire.ts";
@@ -88,7 +89,7 @@ export type TxnStep =
 export interface TxnFound {
   /** The whole key, including any prefix. */
   key: string;
-  /** The value, decoded as UTF-8. */
+  /** The value as text. Reading it throws `badValue` if the value is not UTF-8. */
   text: string;
   /** The value as it is stored. */
   bytes: Uint8Array<ArrayBuffer>;
@@ -421,16 +422,13 @@ function stepOf(result: OperationResult & { readonly id?: string }): TxnStep {
 }
 
 function foundOf({ key, value, modRevision, createRevision, version }: KeyValue): TxnFound {
-  return {
-    key: utf8Decode(key),
-    text: utf8Decode(value),
-    bytes: toUint8Array(value),
-    revision: modRevision,
-    created: createRevision,
-    version,
-  };
+  const found = { key: utf8Decode(key), bytes: toUint8Array(value), revision: modRevision, created: createRevision, version };
+  const text = plainTextOf(value);
+  if (text !== undefined) return { ...found, text };
+  // The transaction has taken effect, so it must not fail.
+  return Object.defineProperty(found as TxnFound, "text", { get: () => decodeText(value) });
 }
 
 export function dataOf(data: Data): Bytes {
-  return typeof data === "string" ? utf8Encode(data) : bytes.encode(data);
+  return typeof data === "string" ? encodeText(data) : bytes.encode(data);
 }

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
-import { type Client, Config, Queue, Topic, bytes, json } from "../client.ts";
+import { type Client, Config, Queue, Topic, bytes, json, text } from "../client.ts";
 
 const dated = json(z.object({ at: z.date() }));
 const value = { at: new Date(0) };
@@ -24,6 +24,33 @@ test.each<[string, (q: Client) => Promise<unknown>]>([
 test("json() stores the input of a schema, so a read transforms it once", async () => {
   const codec = json(z.object({ at: z.coerce.date(), cents: z.number().transform((euros) => euros * 100) }));
   expect(await codec.decode(await codec.encode({ ...value, cents: 2 }))).toEqual({ ...value, cents: 200 });
+});
+
+test.for([z.string(), z.coerce.string(), z.coerce.bigint()])(
+  "a schema gets the digits of any long ID, and an update keeps them (%#)",
+  async (id) => {
+    const codec = json(z.object({ id, state: z.string() }));
+    // The last two print the same digits as a number.
+    for (const digits of ["912345678901234567", "912345678901234600", "1000000000000000000"]) {
+      const stored = text.encode(`{"id":${digits},"state":"open"}`);
+      const order = await codec.decode(stored);
+      expect(String(order.id)).toBe(digits);
+      expect(await codec.encodeUpdate!({ ...order, state: "paid" }, stored)).toBe(`{"id":${digits},"state":"paid"}`);
+    }
+  },
+);
+
+test("a schema that needs a number refuses one that would be rounded", async () => {
+  await expect(json(z.number()).decode(text.encode("912345678901234567"))).rejects.toMatchObject({ reason: "badValue" });
+});
+
+test("a transaction that reads bytes succeeds, and refuses only to show them as text", async () => {
+  await using store = await startTestStore();
+  const { q } = store.client();
+  const { steps } = await store.run(q.txn().put("a", Uint8Array.of(0xe9)).get("a").commit());
+  const [found] = steps[1]?.did === "get" ? steps[1].found : [];
+  expect(found?.bytes).toEqual(Uint8Array.of(0xe9));
+  expect(() => found?.text).toThrow("not UTF-8");
 });
 
 test("bytes stores the bytes of any view", () => {

@@ -3,8 +3,13 @@
  * arktype …; https://standardschema.dev) can validate them in both directions.
  */
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
+import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errBadValue } from "../../core/errors.ts";
+import { mayChangeNumbers } from "../../core/exact-json.ts";
+import { readJson, writeJson } from "../../core/values/json.ts";
+import { mayHaveLongNumber, restoreNumbers } from "../../core/values/numbers.ts";
+import { decodeText, encodeText } from "../../core/values/text.ts";
+import { chooseIntegerForms } from "./integer-forms.ts";
 import { inputForUpdate } from "./schema-update.ts";
 
 /** Encodes and decodes the values of one type. */
@@ -36,16 +41,16 @@ export interface StandardSchema<In = unknown, Out = In> {
 
 type SchemaResult<T> = { value: T; issues?: undefined } | { issues: readonly { message: string; path?: readonly unknown[] | undefined }[] };
 
-/** Text, encoded as UTF-8. */
+/** Text, encoded as UTF-8. Other bytes, and a string with a lone surrogate, fail with `badValue`. */
 export const text: SyncCodec<string> = {
   encode: (value) => {
     if (typeof value !== "string")
       throw errBadValue(
         "the value is not text; to store JSON, pass the codec json(), as in q.keys(prefix, json()) or q.queue(name, json())",
       );
-    return utf8Encode(value);
+    return encodeText(value);
   },
-  decode: utf8Decode,
+  decode: decodeText,
 };
 
 /** Bytes, unchanged. */
@@ -58,7 +63,10 @@ export const bytes: SyncCodec<Uint8Array> = {
   decode: toUint8Array,
 };
 
-/** JSON values, without validation. */
+/**
+ * JSON values, without validation. A number that JavaScript would round, such as an ID of 18 digits, is read as a string. A write is refused
+ * if JSON cannot hold a part of the value, such as a `Map` or NaN.
+ */
 export function json<T = unknown>(): SyncCodec<T>;
 /**
  * JSON values with a schema, which checks what is written and read. A read returns the output of the schema. A write is refused unless its
@@ -66,58 +74,68 @@ export function json<T = unknown>(): SyncCodec<T>;
  */
 export function json<In, Out>(schema: StandardSchema<In, Out>): Codec<Out, In>;
 export function json(schema?: StandardSchema): Codec<unknown> {
-  if (schema === undefined) return { encode: writeJson, decode: readJson };
+  if (schema === undefined) {
+    return {
+      encode: (value) => utf8Encode(writeJson(value)),
+      decode: (stored) => parsed(decodeText(stored)),
+      encodeUpdate: (value, stored) => withStoredNumbers(writeJson(value), stored),
+    };
+  }
+  const checked = async (input: unknown): Promise<unknown> => outputOf(await validate(schema, input));
+  const write = async (value: unknown): Promise<string> => {
+    await checked(value);
+    const written = writeJson(value);
+    outputOf(await validateJson(schema, written), "the value could not be read back, because its JSON form");
+    return written;
+  };
   return {
-    encode: async (value) => {
-      await checked(schema, value);
-      const written = jsonText(value);
-      await checked(schema, JSON.parse(written), "the value could not be read back, because its JSON form");
-      return utf8Encode(written);
-    },
-    decode: async (value) => checked(schema, readJson(value)),
-    async encodeUpdate(value, stored) {
-      return this.encode(
-        await inputForUpdate(
-          value,
-          () => readJson(stored),
-          (input) => checked(schema, input),
-        ),
-      );
+    encode: async (value) => utf8Encode(await write(value)),
+    decode: async (stored) => outputOf(await validateJson(schema, decodeText(stored))),
+    encodeUpdate: async (value, stored) => {
+      const before = decodeText(stored);
+      const { input = before } = mayHaveLongNumber(before) ? await validateJson(schema, before) : {};
+      return withStoredNumbers(await write(await inputForUpdate(value, () => parsed(input), checked)), stored);
     },
   };
 }
 
-/** @throws QuorateError `badValue` */
-export function jsonText(value: unknown): string {
-  if (value instanceof Promise) throw errBadValue("the value is a promise: await it");
-  let written: string | undefined;
+function parsed(written: string): unknown {
   try {
-    written = JSON.stringify(value);
-  } catch (error) {
-    throw errBadValue(`the value cannot be written as JSON: ${(error as Error).message}`, error);
-  }
-  if (written === undefined) throw errBadValue(`a value of type ${typeof value} cannot be written as JSON`);
-  return written;
-}
-
-function writeJson(value: unknown): Bytes {
-  return utf8Encode(jsonText(value));
-}
-
-function readJson(value: Bytes): unknown {
-  try {
-    return JSON.parse(utf8Decode(value));
+    return readJson(written);
   } catch (error) {
     throw errBadValue("the value is not valid JSON", error);
   }
 }
 
-async function checked(schema: StandardSchema, value: unknown, subject = "the value"): Promise<unknown> {
-  const result = await schema["~standard"].validate(value);
-  if (result.issues === undefined) return result.value;
-  const messages = result.issues.map(({ message, path = [] }) =>
-    path.length === 0 ? message : `${path.map(segment).join(".")}: ${message}`,
+function withStoredNumbers(updated: string, stored: Bytes): Bytes {
+  return utf8Encode(mayChangeNumbers(stored) ? restoreNumbers(updated, decodeText(stored)) : updated);
+}
+
+/** The output of a schema, or why it refuses a value. */
+interface Outcome {
+  readonly values?: unknown;
+  readonly issues?: readonly { readonly path: readonly string[]; readonly message: string }[];
+  /** The JSON that the schema has got, if its integers may have another form than the stored one. */
+  readonly input?: string;
+}
+
+function validateJson(schema: StandardSchema, written: string): Promise<Outcome> {
+  if (!mayHaveLongNumber(written)) return validate(schema, parsed(written));
+  return chooseIntegerForms(
+    () => parsed(written),
+    async (input) => ({ input: writeJson(input), ...(await validate(schema, input)) }),
   );
+}
+
+async function validate(schema: StandardSchema, value: unknown): Promise<Outcome> {
+  const result = await schema["~standard"].validate(value);
+  if (result.issues === undefined) return { values: result.value };
+  return { issues: result.issues.map(({ message, path = [] }) => ({ message, path: Array.from(path, segment) })) };
+}
+
+function outputOf({ values, issues }: Outcome, subject = "the value"): unknown {
+  if (issues === undefined) return values;
+  const messages = issues.map(({ message, path }) => (path.length === 0 ? message : `${path.join(".")}: ${message}`));
   throw errBadValue(`${subject} does not match its schema: ${messages.join("; ")}`);
 }
 

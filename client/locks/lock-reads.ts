@@ -1,6 +1,7 @@
 /** Reads keys together with the grant of a lock, or after it with etcd, custom stores and long lists of keys. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
+import { decodeText } from "../../core/values/text.ts";
 import { errBadField, errSessionLost } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
@@ -131,7 +132,7 @@ function parseKeys(read: LockRead): NamedKey[] {
   const given = Object.entries(read as Record<string, ReadKey | undefined>);
   if (given.length > KEYS_MAX) throw errBadField("read", `read must have at most ${KEYS_MAX} keys; it has ${given.length}`);
   return given.map(([name, one]) => {
-    const { key, decode }: Partial<TypedKey<never, unknown>> = typeof one === "string" ? { key: one, decode: utf8Decode } : (one ?? {});
+    const { key, decode }: Partial<TypedKey<never, unknown>> = typeof one === "string" ? { key: one, decode: decodeText } : (one ?? {});
     if (!key || !decode) throw errBadField("read", `read[${name}] must be a key that is not empty: text, or the result of keys.at()`);
     return { name: isList ? key : name, key: utf8Encode(key), decode };
   });

@@ -10,7 +10,7 @@ import { unlessAborted } from "../../core/recipes/scope.ts";
 import { Session, leaseFor } from "../../core/recipes/session/session.ts";
 import type { Cancel } from "../../core/recipes/session/undo.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import { jsonText } from "../keys/values.ts";
+import { writeJson } from "../../core/values/json.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 import { runOperation } from "../operations/operation.ts";
 import * as local from "../operations/recipes-here.ts";
@@ -57,20 +57,21 @@ export function mayTakeEffect(error: unknown, signal: AbortSignal | undefined): 
 }
 
 /** Creates or updates an entry. Temporary errors are retried. @param unanswered collects each request that may still take effect */
-export function putEntry(
+export async function putEntry(
   context: RecipeContext,
   target: Target,
   value: Value,
   options: RegisterOptions,
   unanswered: UnansweredWrites,
 ): Promise<Registered> {
+  writeJson(value); // also refuses it if the client writes the key itself
   return runOperation("register", local.register, [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
     const own = leaseFor(context, options);
     const { kind, name, id, secret } = target;
     const message = { kind, name, id, secret, value, ttl: `${own.ttlSeconds}s`, former, replace: replaces };
     const call = callOf("PUT", `/v1/registrations/${own.lease}`, undefined, undefined, {
-      body: jsonText(message),
+      body: writeJson(message),
       decode: (body: string, headers: Pick<Headers, "get">): Registered["entry"] => ({
         ...parseResponse<Registered["entry"]>(body, "revision"),
         asOf: Number(headers.get("quorate-revision")),

@@ -6,7 +6,6 @@ import { replaceInvalidValues } from "../../client/config/invalid-keys.ts";
 import { type StateChoice, chooseState } from "../../client/config/valid-state.ts";
 import { warnOnce } from "../../client/warnings.ts";
 import { type ConfigEntry, readConfig } from "../../core/recipes/config/config.ts";
-import { losesDigits, roundingWarning } from "../../core/recipes/config/long-integers.ts";
 import { describeConfigKey, parseConfigValue } from "../../core/recipes/config/values.ts";
 import { configValue } from "./config-value.ts";
 
@@ -56,10 +55,6 @@ export function defaultsReader(
   const convert = (entries: ConfigEntries): { values: object; issues: (ConfigIssue & { key: string })[] } => {
     const values = [...entries].map(([key, { value: stored }]) => {
       const value = configValue(stored, Object.hasOwn(defaults, key) ? defaults[key as keyof object] : undefined);
-      if (typeof value === "number" && losesDigits(String(parseConfigValue(stored)))) {
-        const warning = roundingWarning(describeConfigKey(namespace, key));
-        warnOnce(warning, warning);
-      }
       return [key, value] as const;
     });
     const issues = values.filter(([, value]) => value === undefined).map(([key]) => ({ key, message: WRONG_TYPE }));

@@ -1,33 +1,26 @@
 /**
  * What the bytes of a configuration value mean, for every reader:
- * - JSON is the value that it encodes, except that a long integer is a string (long-integers.ts);
+ * - JSON is the value that it encodes, except that a number that would be rounded is a string (core/values/numbers.ts);
  * - other UTF-8 is a string, so `db-1` and `"db-1"` are the same value;
  * - anything else is binary, which only a reader of bytes can use.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../bytes/utf8.ts";
-import { quoteLongIntegers } from "./long-integers.ts";
+import { readJson } from "../../values/json.ts";
+import { plainTextOf } from "../../values/text.ts";
+
+export { plainTextOf };
 
 /** Why a binary value cannot be used. */
 export const BINARY_VALUE = "the value is neither JSON nor UTF-8 text";
 
 /** Interprets a stored value. @param parse throws for invalid JSON @returns undefined if it is binary */
-export function parseConfigValue(stored: Bytes, parse: (json: string) => unknown = parseWithLongIntegers): unknown {
+export function parseConfigValue(stored: Bytes, parse: (json: string) => unknown = readJson): unknown {
+  const text = plainTextOf(stored);
   try {
-    return parse(utf8Decode(stored));
+    return text && parse(text);
   } catch {
-    return plainTextOf(stored);
+    return text;
   }
-}
-
-function parseWithLongIntegers(json: string): unknown {
-  return JSON.parse(quoteLongIntegers(json));
-}
-
-/** Interprets a stored value that is known not to be JSON. @returns undefined if it is binary */
-export function plainTextOf(stored: Bytes): string | undefined {
-  const text = utf8Decode(stored);
-  return utf8Encode(text) === stored ? text : undefined;
 }
 
 /** Names a value in a message. */

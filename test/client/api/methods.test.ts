@@ -59,11 +59,12 @@ testWithClient("topic.read() continues after the last acknowledged event", async
   expect(await topic.read({ consumer: "mail" })).toMatchObject({ events: [{ value: "ü" }], more: false });
 });
 
-testWithClient("textEvents decodes a binary value as q.kv does", async (q) => {
+testWithClient("textEvents delivers the event of a binary value, and refuses to show that as text", async (q) => {
   await q.subscriptions.put("files", { source: { prefix: "files/" } });
   await q.keys("files/", bytes).put("ä", Uint8Array.of(97, 255));
   const [message] = await q.queue("files", textEvents).take({ wait: "20s" });
-  expect(message?.value).toMatchObject({ key: "files/ä", value: (await q.kv.get("files/ä"))?.value });
+  expect(message?.value).toHaveProperty("key", "files/ä");
+  expect(() => JSON.stringify(message?.value)).toThrow("not UTF-8");
 });
 
 test.each([
@@ -76,7 +77,9 @@ test.each([
   }),
   (value: unknown) => ({ type: "election.changed", leader: { value } }),
 ])("textEvents decodes nested values (%#)", (eventWith) => {
-  expect(textEvents.decode(json().encode(eventWith({ base64: "Yf8=" })))).toEqual(eventWith("a\ufffd"));
+  expect(textEvents.decode(json().encode(eventWith({ base64: "w6k=" })))).toEqual(eventWith("é"));
+  const binary = textEvents.decode(json().encode(eventWith({ base64: "Yf8=" })));
+  expect(() => JSON.stringify(binary)).toThrow("not UTF-8");
 });
 
 testWithClient("stored rules, limits and schemas apply", async (q) => {

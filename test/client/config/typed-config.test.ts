@@ -181,12 +181,13 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
     await expect(open(Bounds.refine(isOrdered, where))()).rejects.toThrow(/does not match|status 503/);
   });
 
-  test("keeps the digits of long IDs, and warns if the schema needs a number", async () => {
+  test("keeps the digits of long IDs, and rounds only for a schema that converts them", async () => {
     const stored = { id: ID, ids: `[${ID},912345678901234600]`, [name]: "9223372036854775807" };
     for (const [key, value] of Object.entries(stored)) await store.run(q.config(name, text).set(key, value));
-    const schema = z.object({ id: z.string(), ids: z.array(z.coerce.bigint().transform(String)), [name]: z.number() });
+    const schema = z.object({ id: z.string(), ids: z.array(z.coerce.bigint().transform(String)), [name]: z.coerce.number() });
     expect(await open(schema)()).toEqual([{ id: ID, ids: [ID, "912345678901234600"], [name]: 2 ** 63 }, false]);
-    expect(warnings).toEqual([expect.stringContaining("is rounded")]);
+    await store.run(store.compact());
+    await expect(open(z.object({ id: z.number() }))()).rejects.toThrow(/id: |status 503/);
   });
 
   test("starts with the state before a required key was deleted", async () => {
@@ -260,7 +261,7 @@ test("with defaults in place of a schema, an invalid key keeps its last valid va
 
 test("readers without a schema get a long ID as a string, and other values as they were written", async () => {
   const stored = `[${ID},-${ID},"a\\" ${ID}",0.${ID},${2 ** 60}]`;
-  const value = [ID, `-${ID}`, `a" ${ID}`, Number(`0.${ID}`), 2 ** 60];
+  const value = [ID, `-${ID}`, `a" ${ID}`, `0.${ID}`, 2 ** 60];
   await store.run(q.config(name, text).set("ids", stored));
   await store.run(q.config(name, text).set("words", `room ${ID}`));
   expect(await store.run(q.config(name).get("ids"))).toMatchObject({ value });
@@ -269,11 +270,10 @@ test("readers without a schema get a long ID as a string, and other values as th
   expect((await READERS.middleware({} as never, {})())[0]).toEqual({ ids: value, words: `room ${ID}` });
 });
 
-const IdAndCount = z.object({ id: z.coerce.string(), n: z.number() });
+const IdAndCount = z.object({ id: z.string(), n: z.number() });
 test.for<[string, string, z.ZodType, unknown]>([
-  ["an object", `{"id":${ID},"n":${ID}}`, IdAndCount, { id: ID, n: Number(ID) }],
-  ["a union", `{"id":${ID},"n":${ID}}`, z.union([IdAndCount, z.null()]), { id: ID, n: Number(ID) }],
-  ["a number with a fallback", `[${2 ** 63},${ID}]`, z.array(z.number().catch(1)), [2 ** 63, Number(ID)]],
+  ["an object", `{"id":${2 ** 63},"n":${2 ** 63}}`, IdAndCount, { id: String(2 ** 63), n: 2 ** 63 }],
+  ["a union", `{"id":${2 ** 63},"n":1}`, z.union([IdAndCount, z.null()]), { id: String(2 ** 63), n: 1 }],
   ["a bigint", `[${2 ** 63},${2 ** 63}]`, z.tuple([z.unknown(), z.coerce.bigint()]), [2 ** 63, 9223372036854776000n]],
   ["strings", `[${2 ** 63},${ID}]`, z.array(z.string()), [String(2 ** 63), ID]],
 ])("each long integer has the form that the schema of %s needs", async ([, stored, schema, value]) => {

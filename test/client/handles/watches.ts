@@ -188,7 +188,7 @@ function cacheWith(storage: sdk.CacheStorage | undefined): Handle {
 
 export const nearCache = cacheWith(undefined);
 /** This storage stands for IndexedDB, which does not run on virtual time. */
-export const savedCache = cacheWith({ load: async () => ({ revision: 1, entries: [] }), save: async () => {} });
+export const savedCache = cacheWith({ load: async () => ({ revision: 1, encoded: [] }), save: async () => {} });
 
 export const nearConfig: Handle = {
   ...CONFIG,

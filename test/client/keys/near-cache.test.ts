@@ -1,8 +1,9 @@
 /** The near cache with a real server, and its storage in IndexedDB. */
 import "fake-indexeddb/auto";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type CacheStorage, NearCache, type SavedCache, connect, json } from "../../../client/client.ts";
+import { type CacheStorage, NearCache, type SavedCache, connect, json, text } from "../../../client/client.ts";
 import { idbCache } from "../../../client/idb-cache.ts";
+import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { CutProxy } from "../../helpers/cut-proxy.ts";
 import { NAMESPACE } from "../../helpers/deployment.ts";
 import { type DeployedServer, startDeployed } from "../../helpers/start-deployed.ts";
@@ -52,7 +53,31 @@ test("starts with the stored state, marked as stale, and continues when the stor
   await untilTrue(async () => cache.get("b") !== undefined && !cache.stale, { what: () => "the cache is up to date" });
   await cache[Symbol.asyncDispose]();
   await proxy.stop();
-  expect((await idbCache().load("saved/"))?.entries.map(({ key }) => key)).toEqual(["a", "b"]);
+  expect((await idbCache().load("saved/"))?.encoded.map(({ key }) => key)).toEqual(["a", "b"]);
+});
+
+test("decodes the saved values, and ignores those that are saved in another form", async () => {
+  const q = connect(server.client);
+  const codec = { encode: (url: URL) => text.encode(url.href), decode: (stored: Bytes) => new URL(text.decode(stored)) };
+  await q.keys("urls/", codec).put("a", new URL("http://é.test/"));
+  let saved = "";
+  const storage: CacheStorage = {
+    load: async () => JSON.parse(saved) as SavedCache,
+    save: async (_, state) => void (saved = JSON.stringify(state)),
+  };
+  saved = JSON.stringify({ revision: 1, entries: [{ key: "a", value: "decoded by 0.10" }] });
+  {
+    await using first = new NearCache(q, q.keys("urls/", codec), { storage });
+    await first.ready;
+    expect(first.get("a")?.value).toBeInstanceOf(URL);
+  }
+  const proxy = await CutProxy.start(server.port);
+  proxy.silence();
+  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
+  await using cache = new NearCache(near, near.keys("urls/", codec), { storage });
+  await cache.ready;
+  expect([cache.get("a")?.value, cache.stale]).toEqual([new URL("http://é.test/"), true]);
+  await proxy.stop();
 });
 
 test("reports bad values, and errors of its storage", async () => {
