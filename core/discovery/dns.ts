@@ -11,7 +11,7 @@
  * Source: CoreDNS, plugin/etcd.
  */
 import { type Bytes, EMPTY, ascii } from "../bytes/bytes.ts";
-import { isLongEntry, parsedKeys } from "../recipes/registry/parsed-store.ts";
+import { needsParsing, parsedKeys } from "../recipes/registry/parsed-store.ts";
 import { overlay } from "../overlay.ts";
 import { kindPrefix } from "../recipes/names.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
@@ -141,7 +141,7 @@ function open(store: StoreView, query: Query): RangeResult | LongRange {
 /** An instance has two records. */
 const isShort = (records: readonly KeyValue[]): boolean => records.length <= 2 * INSTANCES_AT_ONCE;
 
-const isFew = ({ count, kvs }: RangeResult): boolean => count <= INSTANCES_AT_ONCE && !kvs.some(isLongEntry);
+const isFew = ({ count, kvs }: RangeResult): boolean => count <= INSTANCES_AT_ONCE && !kvs.some(needsParsing);
 
 function* keysOf(found: RangeResult | LongRange): Steps<readonly KeyValue[]> {
   if (!(found instanceof LongRange)) return found.kvs;

@@ -2,6 +2,7 @@
  * Targets for Prometheus HTTP service discovery (`http_sd_configs`). Labels that begin with `__meta_` are dropped after relabelling, so
  * each user chooses which of them to keep. Source: prometheus.io/docs/prometheus/latest/http_sd
  */
+import { isRawNumber } from "../exact-json.ts";
 import { addFieldsInSteps } from "../json/dense-values.ts";
 import type { PeerInfo } from "../replica/member.ts";
 import { labelEntries } from "../recipes/registry/instance-labels.ts";
@@ -43,8 +44,9 @@ function* labelsOf(service: string, instance: Instance): Steps<Record<string, st
 
 /** @returns the name and value of the label for a field of `meta`; undefined if the field is not a scalar */
 function metaLabel(key: string, value: unknown): readonly [string, string] | undefined {
-  const isScalar = typeof value === "string" || typeof value === "number" || typeof value === "boolean";
-  return isScalar ? [`${META}meta_${key.replace(/\W/g, "_")}`, String(value)] : undefined;
+  const scalar = isRawNumber(value) ? value.rawJSON : value;
+  const isScalar = typeof scalar === "string" || typeof scalar === "number" || typeof scalar === "boolean";
+  return isScalar ? [`${META}meta_${key.replace(/\W/g, "_")}`, String(scalar)] : undefined;
 }
 
 /** The members of the cluster, which serve metrics at `/metrics`. */

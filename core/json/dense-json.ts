@@ -53,9 +53,9 @@ export function* syntaxErrorOf(text: string, stepChars = STEP_CHARS): Steps<stri
 }
 
 /** Incremental `JSON.parse`. @param text valid JSON @param long see `Shape` */
-export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP_CHARS): Steps<unknown> {
+export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP_CHARS, parse: Parse = JSON.parse): Steps<unknown> {
   const start = text.search(/\S/);
-  if (!long.has(start)) return JSON.parse(text);
+  if (!long.has(start)) return parse(text);
   return (yield* longAt(start)).whole;
 
   function* longAt(opening: number): Steps<{ readonly whole: Container; readonly closing: number }> {
@@ -67,21 +67,21 @@ export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP
       const code = text.charCodeAt(at);
       if (code === QUOTE) at = endOfString(text, at);
       else if (isOpening(code) && depth === 0 && long.has(at)) {
-        addRun(whole, names, text.slice(run, Math.max(run, entry - 1)));
+        addRun(whole, names, text.slice(run, Math.max(run, entry - 1)), parse);
         const inner = yield* longAt(at);
         add(whole, names, Array.isArray(whole) ? "" : (JSON.parse(text.slice(entry, text.lastIndexOf(":", at))) as string), inner.whole);
         at = inner.closing;
         run = at + 1;
       } else if (isOpening(code)) depth++;
       else if (isClosing(code) && depth-- === 0) {
-        addRun(whole, names, text.slice(run, at));
+        addRun(whole, names, text.slice(run, at), parse);
         yield* cacheJson(whole, names);
         yield;
         return { whole, closing: at };
       } else if (code === COMMA && depth === 0) {
         entry = at + 1;
         if (at - run <= stepChars) continue;
-        addRun(whole, names, text.slice(run, at));
+        addRun(whole, names, text.slice(run, at), parse);
         run = entry;
         yield;
       }
@@ -89,13 +89,14 @@ export function* parseInRuns(text: string, long: Shape["long"], stepChars = STEP
   }
 }
 
+type Parse = (text: string) => unknown;
 type Container = unknown[] | Record<string, unknown>;
 
 /** @param run entries; after a long one, it begins with a comma */
-function addRun(whole: Container, names: string[], run: string): void {
+function addRun(whole: Container, names: string[], run: string, parse: Parse): void {
   const entries = run.replace(/^\s*,/, "");
-  if (Array.isArray(whole)) for (const value of JSON.parse(`[${entries}]`) as unknown[]) whole.push(value);
-  else for (const [name, value] of Object.entries(JSON.parse(`{${entries}}`) as object)) add(whole, names, name, value);
+  if (Array.isArray(whole)) for (const value of parse(`[${entries}]`) as unknown[]) whole.push(value);
+  else for (const [name, value] of Object.entries(parse(`{${entries}}`) as object)) add(whole, names, name, value);
 }
 
 /** @param names the object's keys so far */

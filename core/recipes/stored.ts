@@ -13,10 +13,12 @@ import type { RecipeContext } from "./client-port.ts";
 const isDeeper = (value: unknown, max: number): boolean =>
   typeof value === "object" && value !== null && (max === 0 || Object.values(value).some((one) => isDeeper(one, max - 1)));
 
+type Parse = (json: string) => unknown;
+
 /** undefined if the value is not JSON, or nested too deeply to be sent as a part of a reply. */
-export function jsonOf(value: Bytes): { readonly json: unknown } | undefined {
+export function jsonOf(value: Bytes, parse: Parse = JSON.parse): { readonly json: unknown } | undefined {
   try {
-    const json = JSON.parse(utf8Decode(value)) as unknown;
+    const json = parse(utf8Decode(value));
     return isDeeper(json, NESTING_MAX) ? undefined : { json };
   } catch {
     return undefined;
@@ -24,8 +26,8 @@ export function jsonOf(value: Bytes): { readonly json: unknown } | undefined {
 }
 
 /** undefined if the value is not a JSON object. */
-export function objectIn(value: Bytes): Record<string, unknown> | undefined {
-  const fields = jsonOf(value)?.json;
+export function objectIn(value: Bytes, parse?: Parse): Record<string, unknown> | undefined {
+  const fields = jsonOf(value, parse)?.json;
   return typeof fields === "object" && fields !== null && !Array.isArray(fields) ? (fields as Record<string, unknown>) : undefined;
 }
 

@@ -8,6 +8,7 @@
 import { type Bytes, successor } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { type ErrorCode, type QuorateError, errAbsent, errBadField, isQuorateError, isReason } from "../../errors.ts";
+import { NOT_WELL_FORMED, isWellFormed } from "../../values/text.ts";
 import type { Compare, KeyValue, Operation } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { unchangedOps } from "../declare.ts";
@@ -191,6 +192,7 @@ export function checkSchedule(schedule: Schedule): void {
   if ((cron === undefined) === (everyMs === undefined)) throw errBadField("cron", "cron: set either cron or every, but not both");
   if (everyMs !== undefined && !(everyMs >= EVERY_MS_MIN)) throw errBadField("every", "every: must be at least 1s");
   if (!["allow", "skip"].includes(schedule.overlap ?? "allow")) throw errBadField("overlap", "overlap: must be allow or skip");
+  if (!isWellFormed(schedule.body)) throw errBadField("body", `body: ${NOT_WELL_FORMED}`);
   checkTimes(schedule);
   segmentOf(queue, "queue");
 }

@@ -1,7 +1,7 @@
 /**
  * A store wrapper for registry recipes, whose entries contain user JSON. Recipes parse synchronously, because an incremental parser would
- * bloat the client. So long entries are parsed here, in steps, before a recipe gets them. Entries of lists and events are shared among
- * their readers (shared-entries.ts).
+ * bloat the client. So long entries are parsed here, in steps, before a recipe gets them. So are those with numbers that a member must pass
+ * on as they were written. Entries of lists and events are shared among their readers (shared-entries.ts).
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Decode } from "../../bytes/utf8.ts";
@@ -12,13 +12,17 @@ import type { EntryKey, Value } from "./registry.ts";
 import { type SharedKey, SharedKeys } from "./shared-entries.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import type { KeyValue, OperationResult } from "../../store/command.ts";
-import { syntaxErrorOf, parseInRuns, shapeOf } from "../../json/dense-json.ts";
+import { syntaxErrorOf, shapeOf } from "../../json/dense-json.ts";
+import { type UserMembers, hasNumbersToKeep, parseUserJson } from "../../json/user-json.ts";
 
 /** Any shorter value is parsed within a few milliseconds. */
 const LONG_BYTES = 32 * 1024;
 
+/** The members of an entry that hold JSON of the user. */
+export const ENTRY_MEMBERS: UserMembers = ["meta", "data"];
+
 /** Whether a key should go through `parsedKeys`. */
-export const isLongEntry = ({ value }: KeyValue): boolean => value.length > LONG_BYTES;
+export const needsParsing = ({ value }: KeyValue): boolean => value.length > LONG_BYTES || hasNumbersToKeep(value, ENTRY_MEMBERS);
 
 /** A parse in progress, which all of its readers advance. */
 interface Parsing {
@@ -30,14 +34,14 @@ interface Parsing {
 /** All watchers of a registry get the same value at about the same time. Only one is cached, since it takes twenty times its size. */
 let last: Parsing | undefined;
 
-/** Returns the keys with their long values parsed. A long value that is not an object is dropped. */
+/** Returns the keys with the values parsed that need it. Such a value that is not an object is dropped. */
 export function* parsedKeys(kvs: readonly KeyValue[]): Steps<EntryKey[]> {
   const all: EntryKey[] = [...kvs];
-  for (const [at, kv] of kvs.entries()) if (isLongEntry(kv)) all[at] = yield* parsedKey(kv);
+  for (const [at, kv] of kvs.entries()) if (needsParsing(kv)) all[at] = yield* parsedKey(kv);
   return all;
 }
 
-/** One long key, as `parsedKeys` returns it. */
+/** One key that needs it, as `parsedKeys` returns it. */
 export function* parsedKey(kv: KeyValue): Steps<EntryKey> {
   const { key, value, lease, version, createRevision, modRevision } = kv;
   const parsing = last?.value === value ? last : (last = { value, steps: objectInSteps(value) });
@@ -50,13 +54,13 @@ export function* parsedKey(kv: KeyValue): Steps<EntryKey> {
   return { key, lease, version, createRevision, modRevision, ...(data === undefined ? { value: EMPTY } : { value, data }) };
 }
 
-/** The same as `objectIn`. */
+/** Like `objectIn`. */
 function* objectInSteps(value: Bytes): Steps<Value | undefined> {
   const text = utf8Decode(value);
   if (!/^\s*\{/.test(text)) return undefined;
   const { depth, long } = yield* shapeOf(text, NESTING_MAX);
   if (depth > NESTING_MAX || (yield* syntaxErrorOf(text)) !== undefined) return undefined;
-  return (yield* parseInRuns(text, long)) as Value;
+  return (yield* parseUserJson(text, ENTRY_MEMBERS, long)) as Value;
 }
 
 /** Each store has a host of its own. */
@@ -66,7 +70,7 @@ const SHARED_AT_ONCE = 2_000;
 /** Longer lists are not shared, because weak references to their keys would lengthen GC pauses. */
 const SHARED_MAX = 10_000;
 
-const isUnparsed = (kv: SharedKey): boolean => isLongEntry(kv) && !kv.isParsed;
+const isUnparsed = (kv: SharedKey): boolean => !kv.isParsed && needsParsing(kv);
 
 function* parseLong(kvs: readonly SharedKey[]): Steps<void> {
   for (const kv of kvs) {
@@ -78,7 +82,7 @@ function* parseLong(kvs: readonly SharedKey[]): Steps<void> {
 
 /** Replaces the keys with their shared objects. @param parses whether long values are parsed */
 async function sharedKeys(host: Host, kvs: readonly KeyValue[], parses: boolean): Promise<readonly EntryKey[]> {
-  if (kvs.length > SHARED_MAX) return parses && kvs.some(isLongEntry) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
+  if (kvs.length > SHARED_MAX) return parses && kvs.some(needsParsing) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
   const shared = sharedByHost.get(host) ?? new SharedKeys();
   sharedByHost.set(host, shared);
   const of = (kv: KeyValue): SharedKey => shared.of(kv);
@@ -96,7 +100,7 @@ export const sharedStore = (store: Store, host: Host): Store => sharingStore(sto
 function sharingStore(store: Store, host: Host, parses: boolean): Store {
   // A single short key is mostly read for a heartbeat, which does not retain it.
   const withKeys = async <R extends { readonly kvs: readonly KeyValue[] }>(found: R): Promise<R> =>
-    found.kvs.length > 1 || found.kvs.some(isLongEntry) ? { ...found, kvs: await sharedKeys(host, found.kvs, parses) } : found;
+    found.kvs.length > 1 || found.kvs.some(needsParsing) ? { ...found, kvs: await sharedKeys(host, found.kvs, parses) } : found;
   const withEvents = async (batch: WatchBatch): Promise<WatchBatch> => {
     const kvs = await sharedKeys(
       host,

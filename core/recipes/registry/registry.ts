@@ -16,6 +16,7 @@ import { hexOf, sha256 } from "../../bytes/digest.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { stringify } from "../../json/dense-values.ts";
 import { errConflict, errSessionLost, isReason } from "../../errors.ts";
+import { readJson } from "../../values/json.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, ReadOptions, RecipeContext } from "../client-port.ts";
@@ -126,7 +127,7 @@ function warnUnparsed(host: Host, prefix: Bytes, kvs: readonly KeyValue[], entri
 /** undefined if the key or its value is not an entry. */
 export function entryIn(
   prefix: Bytes,
-  { key, value, lease, createRevision, modRevision, entry, data = objectIn(value) }: EntryKey,
+  { key, value, lease, createRevision, modRevision, entry, data = objectIn(value, readJson) }: EntryKey,
 ): Entry | undefined {
   const segment = key.slice(prefix.length) as Bytes;
   if (!isEntrySegment(segment)) return undefined;

@@ -229,8 +229,8 @@ export class Dispatcher {
     });
   }
 
-  *#longBodyOf({ body: schema, inSteps }: Operation, { body }: ApiRequest): Steps<unknown> {
-    const json = yield* parseJsonInSteps(body, "body");
+  *#longBodyOf({ body: schema, inSteps, group }: Operation, { body }: ApiRequest): Steps<unknown> {
+    const json = yield* parseJsonInSteps(body, "body", group.userMembers);
     yield;
     if (inSteps === undefined) return checkedBody(schema as z.ZodType, json, body.length);
     yield* checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
@@ -384,13 +384,13 @@ function shortBytesOf({ body, inSteps }: Operation, maxRequestBytes: number): nu
   return body === undefined || body === BYTES ? Infinity : SHORT_BODY_BYTES;
 }
 
-function bodyOf({ body, fastParse }: Operation, request: ApiRequest): unknown {
+function bodyOf({ body, fastParse, group }: Operation, request: ApiRequest): unknown {
   if (body === BYTES) return request.body;
   if (body === undefined) {
     if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
     return undefined;
   }
-  const json = parseJson(request.body, "body");
+  const json = parseJson(request.body, "body", group.userMembers);
   // OpenAPI Generator's Go client sends `null` if an optional body is not set.
   if (json === null && !body.safeParse(null).success && body.safeParse(undefined).success) return body.parse(undefined);
   return fastParse?.(json) ?? checkedBody(body, json, request.body.length);

@@ -1,5 +1,6 @@
 /** Fields that several operations share. */
 import * as z from "zod";
+import { isRawNumber } from "../../../exact-json.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { missingUnit, receivedMs, withUnit } from "../../../recipes/durations.ts";
@@ -114,7 +115,7 @@ export const leaseParam = z
 
 /** Whether a value is a JSON object. */
 export const isObject = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value);
+  typeof value === "object" && value !== null && !Array.isArray(value) && !isRawNumber(value);
 
 /** A list of messages or events ends early at this size. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;

@@ -1,4 +1,5 @@
 /** What related operations have in common. The groups themselves are in operations/operation-groups.ts. */
+import type { UserMembers } from "../../../json/user-json.ts";
 import type { Host, Store } from "../../../recipes/client-port.ts";
 
 /** Related operations, and how the dispatcher treats their requests. */
@@ -17,6 +18,8 @@ export interface OperationGroup {
   readonly txnOpsMax?: number | "client";
   /** Refuses `Quorate-Guard`, which cannot cover work that does not consist of transactions. */
   readonly refusesGuard?: true;
+  /** The members of a body that hold JSON of the user, whose numbers are stored as they were written. */
+  readonly userMembers?: UserMembers;
   /** Wraps the store of `Call.context`, so that concurrent readers share the entries of lists. */
   readonly wrapStore?: (store: Store, host: Host) => Store;
 }

@@ -5,7 +5,7 @@ import { txnIn } from "./wire.ts";
 const get = { op: "get", key: "a" };
 const put = { op: "put", key: "a", value: "1" };
 
-test.each(["a", "", "..", "é\0", "\ud800"])("parsePlainTxn() agrees with the schema for the text %j", (text) => {
+test.each(["a", "", "..", "é\0", "😀"])("parsePlainTxn() agrees with the schema for the text %j", (text) => {
   for (const operation of [
     { ...get, key: text },
     { ...put, key: text, value: text },
@@ -19,6 +19,8 @@ test.each([
   null,
   { failure: [get] },
   { success: [null] },
+  { success: [{ ...get, key: "\ud800" }] },
+  { success: [{ ...put, value: "\ud800" }] },
   { success: [get, put] },
   { success: [put], compare: [{ key: "a" }] },
   { success: [{ ...get, revision: 1 }] },

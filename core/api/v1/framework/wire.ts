@@ -5,7 +5,7 @@
 import * as z from "zod";
 import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd } from "../../../bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
+import { utf8Encode } from "../../../bytes/utf8.ts";
 import { isWritable, stringify } from "../../../json/dense-values.ts";
 import { PRIORITY_DEFAULT, itemIn } from "../../../recipes/queues/queue-keys.ts";
 import { DELAY_MS_MAX } from "../../../recipes/queues/queue-settings.ts";
@@ -23,9 +23,11 @@ import {
   type TxnResult,
 } from "../../../store/command.ts";
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
+import { NOT_WELL_FORMED, isWellFormed, plainTextOf } from "../../../values/text.ts";
 import { LazyList } from "./long-json.ts";
 import { contentTypeField, delayField, durationField, leaseParam, nameParam } from "./fields.ts";
 
+const wellFormed = z.string().refine(isWellFormed, NOT_WELL_FORMED);
 const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
 const base64 = z.strictObject({ base64: base64Text }).meta({ id: "Base64" });
 
@@ -36,7 +38,7 @@ type Text = string | { readonly base64: string };
 const fromText = (text: Text): Bytes => (typeof text === "string" ? utf8Encode(text) : decodeBase64(text.base64)!);
 
 /** Bytes in a request. */
-export const bytesField = z.union([z.string(), base64]).transform(fromText).meta({ description: 'Text, or {"base64": "…"}.' });
+export const bytesField = z.union([wellFormed, base64]).transform(fromText).meta({ description: 'Text, or {"base64": "…"}.' });
 
 /** `z.json` would take several times as long, and leave out the name `__proto__`. */
 const jsonField = z
@@ -47,7 +49,7 @@ const jsonField = z
   .meta({ id: "JsonValue" });
 
 export const valueField = z
-  .union([z.string(), base64, jsonField])
+  .union([wellFormed, base64, jsonField])
   .transform((value) => (typeof value === "object" && "json" in value ? utf8Encode(stringify(value.json)) : fromText(value)))
   .meta({ description: 'Text, {"base64": "…"}, or {"json": …}.' });
 
@@ -56,8 +58,7 @@ export const bytesOut = z.union([z.string(), base64]);
 
 /** Converts bytes to text if that can be converted back to the same bytes, and to base64 otherwise. */
 export function bytesToJson(value: Bytes): z.infer<typeof bytesOut> {
-  const text = utf8Decode(value);
-  return utf8Encode(text) === value ? text : { base64: encodeBase64(value) };
+  return plainTextOf(value) ?? { base64: encodeBase64(value) };
 }
 
 export const keyValueOut = z

@@ -4,7 +4,7 @@ import { authorityOf } from "../../../discovery/instances.ts";
 import { inSlices } from "../../../flow/steps.ts";
 import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
 import { mapLabels } from "../../../recipes/registry/instance-labels.ts";
-import { isLongEntry, parsedKey } from "../../../recipes/registry/parsed-store.ts";
+import { needsParsing, parsedKey } from "../../../recipes/registry/parsed-store.ts";
 import { LEFT, entryIn } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf } from "../../../recipes/registry/services.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
@@ -71,7 +71,7 @@ export class ServiceReader implements RecipeEventReader {
   }
 
   async #instanceIn(prefix: Bytes, kv: KeyValue): Promise<Instance | undefined> {
-    const entry = entryIn(prefix, isLongEntry(kv) ? await inSlices(this.#view.host, Infinity, parsedKey(kv)) : kv);
+    const entry = entryIn(prefix, needsParsing(kv) ? await inSlices(this.#view.host, Infinity, parsedKey(kv)) : kv);
     return entry && instanceOf(entry);
   }
 }

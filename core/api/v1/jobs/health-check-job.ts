@@ -18,7 +18,7 @@ import { readKey } from "../../read-keys.ts";
 import { LeaderJob } from "./leader-job.ts";
 import { contextAs } from "./job-context.ts";
 import { SERVICES } from "./service-scans.ts";
-import { isLongEntry, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
+import { needsParsing, parsedKey, parsedStore } from "../../../recipes/registry/parsed-store.ts";
 import type { V1Services } from "../framework/services.ts";
 
 /** The service and the ID, as they are in the key. */
@@ -96,7 +96,7 @@ export class HealthCheckJob extends LeaderJob {
     if (this.#seen === 0) this.#checks.resume(this.#storage?.load() ?? []);
     const found = member.store.openRange(readOf(SERVICES, { minModRevision: this.#seen + 1 }));
     this.#seen = member.store.revision;
-    if (!(found instanceof LongRange) && !found.kvs.some(isLongEntry)) return found.kvs.forEach((kv) => this.#checks.update(kv));
+    if (!(found instanceof LongRange) && !found.kvs.some(needsParsing)) return found.kvs.forEach((kv) => this.#checks.update(kv));
     this.#isReading = true;
     const reading = (found instanceof LongRange ? this.#seeInSlices(found) : this.#see(found.kvs))
       .catch((error: unknown) => this.restartAfter(error))
@@ -120,7 +120,7 @@ export class HealthCheckJob extends LeaderJob {
 
   async #see(kvs: readonly KeyValue[]): Promise<void> {
     for (const kv of kvs) {
-      const parsed = isLongEntry(kv) ? await inSlices(this.#services.host, Infinity, parsedKey(kv)) : kv;
+      const parsed = needsParsing(kv) ? await inSlices(this.#services.host, Infinity, parsedKey(kv)) : kv;
       if (this.#seen !== 0) this.#checks.update(parsed);
     }
   }

@@ -1,11 +1,10 @@
 /** JSON encoding of configuration values in requests, replies and events. The schemas are in config.ts. */
 import type { Bytes } from "../../../../bytes/bytes.ts";
-import { utf8Decode } from "../../../../bytes/utf8.ts";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import type { ConfigSnapshot } from "../../../../recipes/config/config.ts";
 import { type Steps, converted, inSlices } from "../../../../flow/steps.ts";
 import { syntaxErrorOf } from "../../../../json/dense-json.ts";
-import { plainTextOf } from "../../../../recipes/config/values.ts";
+import { plainTextOf } from "../../../../values/text.ts";
 import { isJson } from "../../framework/json-body.ts";
 import { membersOf } from "../../framework/json-members.ts";
 import { JsonText, Listing } from "../../framework/long-json.ts";
@@ -58,12 +57,12 @@ function* valuesOf<T>(entries: ReadonlyMap<string, T>, valueOf: (entry: T) => By
   for (const [key, entry] of entries) {
     const value = valueOf(entry);
     if (value === null) continue;
-    const text = utf8Decode(value);
-    if (yield* isJson(text)) values.set(key, new JsonText(text));
+    const text = plainTextOf(value);
+    if (text !== undefined && (yield* isJson(text))) values.set(key, new JsonText(text));
     else {
       others.set(key, btoa(value));
       // JSON that is nested too deeply for a reply is not text.
-      const isText = plainTextOf(value) !== undefined && (yield* syntaxErrorOf(text)) !== undefined;
+      const isText = text !== undefined && (yield* syntaxErrorOf(text)) !== undefined;
       if (isText) values.set(key, new JsonText(JSON.stringify(text)));
     }
     yield;

@@ -1,6 +1,6 @@
 /** Operations for configuration: see core/recipes/config/config.ts and core/recipes/config/rollout.ts. */
 import * as z from "zod";
-import { utf8Decode, utf8Encode } from "../../../../bytes/utf8.ts";
+import { utf8Encode } from "../../../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent } from "../../../../errors.ts";
 import {
   type ConfigChange,
@@ -15,7 +15,7 @@ import {
   setConfigSchema,
 } from "../../../../recipes/config/config.ts";
 import type { AsOf } from "../../../../recipes/client-port.ts";
-import { plainTextOf } from "../../../../recipes/config/values.ts";
+import { plainTextOf } from "../../../../values/text.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
 import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
@@ -170,7 +170,8 @@ const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
   handle: async ({ params: { namespace, key }, query, context, signal }) => {
     const { entry, revision } = await readConfigEntry(context, namespace, key, { revision: query.revision, signal });
     if (entry === undefined) throw errKeyAbsent();
-    const isInJson = await inSlices(context.host, entry.value.length / ENTRY_BYTES, isJson(utf8Decode(entry.value)));
+    const text = plainTextOf(entry.value);
+    const isInJson = text !== undefined && (await inSlices(context.host, entry.value.length / ENTRY_BYTES, isJson(text)));
     const type = isInJson ? "application/json" : "application/octet-stream";
     return bytes(200, entry.value, type, revision, { etag: etagOf(entry.revision), "cache-control": "no-cache" });
   },

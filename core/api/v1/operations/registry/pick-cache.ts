@@ -9,7 +9,7 @@ import type { Bytes } from "../../../../bytes/bytes.ts";
 import { converted, inSlices } from "../../../../flow/steps.ts";
 import { readUnder } from "../../../../recipes/follow.ts";
 import { Candidates } from "../../../../recipes/registry/candidates.ts";
-import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
+import { needsParsing } from "../../../../recipes/registry/parsed-store.ts";
 import type { Candidate } from "../../../../recipes/registry/picker.ts";
 import { type Entry, entryIn } from "../../../../recipes/registry/registry.ts";
 import { keysUnder, readOf } from "../../../../recipes/requests.ts";
@@ -133,7 +133,7 @@ function eventsSince(store: StoreView, prefix: Bytes, { revision, size }: Regist
     for (let reads = 0; reads < HISTORY_READS_MAX; reads++) {
       const taken = watcher.take(EVENT_BYTES_MAX);
       if (taken === undefined) return events;
-      if (taken.kind !== "events" || taken.events.length > EVENTS_MAX || taken.events.some(({ kv }) => isLongEntry(kv))) break;
+      if (taken.kind !== "events" || taken.events.length > EVENTS_MAX || taken.events.some(({ kv }) => needsParsing(kv))) break;
       events = events.concat(taken.events);
     }
     return undefined;

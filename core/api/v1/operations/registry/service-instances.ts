@@ -34,7 +34,7 @@ import { withAddress } from "../../../../recipes/registry/service-input.ts";
 import { errBadField, errNoSuch } from "../../../../errors.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { UNLIMITED_TTL, milliseconds } from "../../../../recipes/durations.ts";
-import { isLongEntry } from "../../../../recipes/registry/parsed-store.ts";
+import { needsParsing } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
 import { flagParam, nameParam, shortDurationField, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
@@ -258,7 +258,7 @@ function keysOf(name: string, filter: ServiceFilter): ListKeys {
   const prefix = servicePrefix(name);
   if (Object.values(filter).every((wanted) => wanted === undefined)) return { prefix };
   const mayShow = (kv: KeyValue): boolean => {
-    if (isLongEntry(kv)) return true; // the read of the list parses it in steps
+    if (needsParsing(kv)) return true; // the read of the list parses it in steps
     const entry = entryIn(prefix, kv);
     const instance = entry && instanceOf(entry);
     return instance !== undefined && matchesFilter(filter, instance);
