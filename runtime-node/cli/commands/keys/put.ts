@@ -5,6 +5,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { type PutReply, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
 import { type Printer, type Shown, base64Of } from "../../output/printer.ts";
 import { readStandardInput } from "../../standard-input.ts";
+import { valueArgument } from "../../value-argument.ts";
 
 export interface PutFlags {
   readonly lease?: string;
@@ -32,7 +33,7 @@ export function putSyntax(): Command {
 export function command(): Command {
   return onCluster<PutFlags>(putSyntax(), async ({ cluster, print }, [key, value], flags) => {
     const stdin = value === undefined && flags.ignoreValue !== true;
-    const message = putMessage(key!, stdin ? await readStandardInput("a value") : value, flags);
+    const message = putMessage(key!, stdin ? await readStandardInput("a value") : value && valueArgument(value), flags);
     print.show(putShown(print, await cluster.call<PutReply>("kv/put", message)));
   });
 }

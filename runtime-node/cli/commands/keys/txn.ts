@@ -12,6 +12,8 @@ import { goUnquote } from "../../output/go-quote.ts";
 import { type TxnReply, headerFields } from "../../connection/messages.ts";
 import type { Printer, Shown } from "../../output/printer.ts";
 import { type PutFlags, putMessage, putShown, putSyntax } from "./put.ts";
+import type { Bytes } from "../../../../core/bytes/bytes.ts";
+import { plainTextOf } from "../../../../core/values/text.ts";
 import { type Input, linesOfStandardInput } from "../../standard-input.ts";
 
 const NOTATION = `
@@ -162,7 +164,9 @@ export function wordsOf(line: string): string[] {
     }
     const read = goUnquote(word);
     if (read === undefined) throw new CommandError(`invalid quoted string ${word}`, EXIT.input);
-    return Buffer.from(read, "latin1").toString("utf8");
+    const text = plainTextOf(read as Bytes);
+    if (text === undefined) throw new CommandError(`${word} is not UTF-8: pass such a value to put, on standard input`, EXIT.input);
+    return text;
   });
 }
 

@@ -9,6 +9,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 import { runWhileHeld, shutdownSignal, acquireWithRetry, whileHeld } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { splitArguments } from "../../separator.ts";
+import { valueArgument } from "../../value-argument.ts";
 
 interface ElectFlags {
   readonly listen?: boolean;
@@ -52,7 +53,7 @@ export function command(): Command {
       throw new CommandError("missing value of the leader: quorate elect NAME VALUE -- COMMAND", EXIT.usage);
     if (value === undefined) throw new CommandError("no proposal argument but -l not set", EXIT.usage);
     const options = { ttl: holdSeconds(ttl), signal: shutdown };
-    const proposal = utf8Encode(value);
+    const proposal = utf8Encode(valueArgument(value, "convert it"));
     const hold = await acquireWithRetry(cluster, { wait: undefined, signal: shutdown }, () =>
       etcd ? campaignUnder(cluster.etcdClient(), prefix, proposal, options, name!) : campaign(cluster.client(), name!, proposal, options),
     );

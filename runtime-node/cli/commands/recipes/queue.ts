@@ -20,6 +20,7 @@ import { untilStopped } from "./job-end.ts";
 import { inBackground } from "./job.ts";
 import { messageCommands } from "./queue-messages.ts";
 import { readStandardInput } from "../../standard-input.ts";
+import { valueArgument } from "../../value-argument.ts";
 
 export function command(): Command {
   const group = newCommand("queue", "send, receive and count messages of a queue", [
@@ -51,7 +52,7 @@ function put(): Command {
   command.option("--group <NAME>", "messages of a group are delivered in order, one at a time");
   command.option("--idempotency-key <TEXT>", "a second put with the same key within a day adds no message");
   return onCluster<PutFlags>(command, async ({ cluster, print }, [queue, body], { delay, priority, group, idempotencyKey }) => {
-    const bytes = body === undefined ? fromUint8Array(await readStandardInput("a message")) : utf8Encode(body);
+    const bytes = body === undefined ? fromUint8Array(await readStandardInput("a message")) : utf8Encode(valueArgument(body));
     const options = {
       delayMs: delay === undefined ? undefined : durationOf(delay, "--delay"),
       priority: priority === undefined ? undefined : wholeOf(priority, "--priority"),

@@ -12,6 +12,7 @@ import {
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { type Schedule, deleteSchedule } from "../../../../core/recipes/queues/schedule.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
+import { valueArgument } from "../../value-argument.ts";
 import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
 import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";
 import { type Fact, durationText, shownFacts, shownLine, shownRows } from "./target-output.ts";
@@ -71,7 +72,7 @@ Declaring the same schedule again changes nothing, and a paused one stays paused
       everyMs,
       tz,
       queue,
-      body,
+      body: valueArgument(body, "convert it"),
       catchUp,
       overlap,
       target: await targetOf(flags, cluster.client(), queue),
