@@ -3,7 +3,7 @@
  * without missing or repeating events.
  */
 import { spawn } from "node:child_process";
-import { createInterface } from "node:readline";
+import { addAbortSignal } from "node:stream";
 import { type Command, CommanderError } from "commander";
 import { encodeBase64 } from "../../../../core/bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../../../core/bytes/bytes.ts";
@@ -20,6 +20,7 @@ import { END, rangeOf } from "./key-range.ts";
 import { type KeyValue, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
 import { type FieldLine, type Printer, bytesOf } from "../../output/printer.ts";
 import { type SplitArguments, splitArguments } from "../../separator.ts";
+import { linesOfStandardInput } from "../../standard-input.ts";
 import type { Environment } from "../../windows/installed.ts";
 import { requireShell } from "../../windows/unsupported-flags.ts";
 import { wordsOf } from "./txn.ts";
@@ -96,13 +97,15 @@ async function interactive(run: Run): Promise<void> {
   let fail: (error: unknown) => void = () => {};
   const failed = new Promise<never>((_, reject) => (fail = reject));
   const read = async (): Promise<never> => {
-    for await (const line of createInterface({ input: process.stdin, signal: run.signal })) {
-      try {
-        const watched = parseLine(line);
-        if (watched !== undefined) void follow(run, watched).catch(fail);
-      } catch (error) {
-        if (!(error instanceof CommandError || error instanceof CommanderError)) throw error;
-        printError(error.message);
+    for await (const lines of linesOfStandardInput(addAbortSignal(run.signal, process.stdin))) {
+      for (const line of lines) {
+        try {
+          const watched = parseLine(line);
+          if (watched !== undefined) void follow(run, watched).catch(fail);
+        } catch (error) {
+          if (!(error instanceof CommandError || error instanceof CommanderError)) throw error;
+          printError(error.message);
+        }
       }
     }
     throw new CommandError("Error reading watch request line: EOF", EXIT.input);
