@@ -72,15 +72,15 @@ interface Compose {
 const compose = (name: string): Compose => parseYaml(file(name), { merge: true }) as Compose;
 
 describe("compose", () => {
-  // Removes ids of an older draft, and formats that JSON Schema does not define, such as Go's durations.
+  // Removes the declaration and ids of an older draft, and formats that JSON Schema does not define, such as Go's durations.
   const schema = JSON.parse(JSON.stringify(composeSchema), (key, value: unknown) =>
-    ["id", "format"].includes(key) && typeof value === "string" ? undefined : value,
+    ["$schema", "id", "format"].includes(key) && typeof value === "string" ? undefined : value,
   ) as object;
 
   test.each(["compose.yaml", "compose.cluster.yaml"])("%s follows the specification", (name) => {
     const { name: project, ...rest } = compose(name); // this version of the schema does not include the project's name
     expect(project).toMatch(/^quorate(-cluster)?$/);
-    const { valid, errors } = new Validator({ ...schema, $schema: undefined }, { defaultDraft: "2019-09" }).validate(rest);
+    const { valid, errors } = new Validator(schema, { defaultDraft: "2019-09" }).validate(rest);
     expect(errors).toEqual([]);
     expect(valid).toBe(true);
     for (const { environment, ports } of Object.values(rest.services)) {

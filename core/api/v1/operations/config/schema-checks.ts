@@ -2,7 +2,7 @@
  * Validates configuration values against their JSON Schema. A schema can be invalid, infinitely recursive, or very slow. Most checks finish
  * quickly; a slow one is aborted and rerun in another thread.
  */
-import { type OutputUnit, type ValidationOptions, Validator } from "@cfworker/json-schema";
+import { type OutputUnit, type Schema, type ValidationOptions, Validator } from "@cfworker/json-schema";
 import { errSchemaFailed } from "../../../../errors.ts";
 import type { BatchedSchemaCheck, SchemaCheck } from "../../../../recipes/config/config.ts";
 import { KEY_RULES, SCHEMA_URI } from "../../../../recipes/config/json-schema.ts";
@@ -133,7 +133,7 @@ function validate({ schema, options, entry, checks }: Validation): Verdict[] {
   const validator = new Validator(schema, options);
   const verdicts: Verdict[] = [];
   for (const { instance, properties } of checks) {
-    const error = validator.validateAt(instance, Object.assign(entry, { properties })).errors.at(-1);
+    const error = validator.validateAt(instance, Object.assign(entry, { properties }) as Schema).errors.at(-1);
     // The same subschema within `schema`, without the keyword.
     const at = error?.absoluteKeywordLocation?.replace(/\/\$defs\/quorate-entry|\/[^/]*$/g, "");
     verdicts.push(error === undefined ? null : { ...error, rules: at && validator.resolve(at) });
