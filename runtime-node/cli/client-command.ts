@@ -90,7 +90,8 @@ export function onCluster<Flags extends object>(
       const hint = new NamespaceHint(cluster);
       const hintAtNamespaces = (): void => hint.give();
       try {
-        const run = { settings, cluster, print: new Printer(settings, hintAtNamespaces), signal: end.signal, hintAtNamespaces };
+        const print = new Printer(settings, { onEmpty: hintAtNamespaces, command: firstWordOf(command) });
+        const run = { settings, cluster, print, signal: end.signal, hintAtNamespaces };
         await action(run, command.args, command.opts<Flags>());
       } catch (error) {
         if (isMissingInStore(command, error)) hint.give();
@@ -105,6 +106,9 @@ export function onCluster<Flags extends object>(
     }, exitCode);
   });
 }
+
+/** `lease` for `quorate lease grant`. */
+const firstWordOf = (command: Command): string => (command.parent?.parent ? firstWordOf(command.parent) : command.name());
 
 /** Groups whose commands name a namespace themselves. */
 const NAMESPACE_GROUPS = new Set(["namespace", "app"]);

@@ -3,6 +3,9 @@
  * for the fields of a `oneof`. Source: the output of etcdctl 3.4 with `-w json`; a test compares the two.
  */
 
+/** The commands that print etcd's messages. Fields are recognised by name, so others would change a user's own `id` or `type`. */
+export const ETCDCTL_COMMANDS: ReadonlySet<string> = new Set("get put del txn watch lease member endpoint alarm user role".split(" "));
+
 /** Fields with 64 bits, which the gateway writes as strings. */
 const NUMBERS = new Set(
   "cluster_id member_id revision raft_term create_revision mod_revision version lease count deleted ID TTL id ttl granted-ttl"
@@ -28,7 +31,6 @@ export function goJson(value: unknown, name = ""): string {
   if (Array.isArray(value)) return `[${value.map((one) => goJson(one, name)).join(",")}]`;
   if (typeof value === "object" && value !== null) return objectOf(value);
   if (typeof value === "string") {
-    // The ID of a message has leading zeros, which a number in JSON must not have.
     if (NUMBERS.has(name) && /^-?(0|[1-9][0-9]*)$/.test(value)) return value;
     const number = ENUMS[name]?.[value];
     if (number !== undefined) return String(number);

@@ -1,5 +1,5 @@
 /**
- * Prints answers in the chosen output format: `simple` for people and pipes, `json` as Go prints etcd's messages, `table`, and `fields`
+ * Prints answers in the chosen output format: `simple` for people and pipes, `json`, `table`, and `fields`
  * with one field per line. Commands define `simple` and `json`; the other formats are derived from `json` unless a command defines them.
  *
  * Output is written as byte strings, so keys and values are printed unchanged, except on a terminal: see visible-text.ts.
@@ -8,7 +8,7 @@ import { type Bytes, toUint8Array } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { visible } from "../../visible-text.ts";
 import type { ClientSettings, Format } from "../connection/client-settings.ts";
-import { goJson } from "./go-json.ts";
+import { ETCDCTL_COMMANDS, goJson } from "./go-json.ts";
 import { tableOf } from "./table.ts";
 
 /** One line of the format `fields`: a name and the printed value. */
@@ -22,7 +22,7 @@ export interface Table {
 /** A result in the output formats that the command defines. */
 export interface Shown {
   readonly simple: () => Bytes | string;
-  /** The message as in the JSON gateway. */
+  /** For a command of etcdctl, the message as in the JSON gateway. */
   readonly json: () => unknown;
   readonly fields?: () => readonly FieldLine[];
   readonly table?: () => Table;
@@ -30,14 +30,22 @@ export interface Shown {
   readonly isEmpty?: boolean;
 }
 
+interface PrinterOptions {
+  /** Called with each result that is empty. */
+  readonly onEmpty?: () => void;
+  /** The first word of the command. */
+  readonly command?: string;
+}
+
 export class Printer {
   readonly format: Format;
   readonly hex: boolean;
   readonly #onEmpty: (() => void) | undefined;
+  readonly #toJson: (value: unknown) => string;
 
-  /** @param onEmpty called with each result that is empty */
-  constructor({ writeOut, hex }: Pick<ClientSettings, "writeOut" | "hex">, onEmpty?: () => void) {
+  constructor({ writeOut, hex }: Pick<ClientSettings, "writeOut" | "hex">, { onEmpty, command = "" }: PrinterOptions = {}) {
     this.#onEmpty = onEmpty;
+    this.#toJson = ETCDCTL_COMMANDS.has(command) ? goJson : (value) => JSON.stringify(value ?? null);
     this.format = writeOut;
     this.hex = hex;
   }
@@ -48,7 +56,7 @@ export class Printer {
       case "simple":
         return this.write(simple());
       case "json":
-        return this.write(utf8Encode(`${goJson(json())}\n`));
+        return this.write(utf8Encode(`${this.#toJson(json())}\n`));
       case "fields":
         return this.write(utf8Encode(fields().map(fieldLine).join("")));
       case "table":
