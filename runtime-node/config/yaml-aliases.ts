@@ -2,35 +2,70 @@
  * Expands the aliases and merge keys (`<<`) of a YAML document. The library does so only when it converts nodes to plain values, which have
  * neither line numbers nor the spelling of numbers.
  */
-import { type Document, type Node, Pair, YAMLMap, YAMLSeq, isAlias, isMap, isScalar, isSeq } from "yaml";
+import { type Document, type Node, Pair, YAMLMap, YAMLSeq, isAlias, isMap, isNode, isPair, isScalar, isSeq } from "yaml";
 
-/** Nested or recursive aliases let a short file expand without bound. */
-const ALIASES_MAX = 1_000;
+/** The text that all aliases of a file stand for. Nested aliases would let a short file expand without bound. */
+const ADDED_MIB_MAX = 16;
+const TOO_MANY = `its aliases expand to too many values: they may stand for at most ${ADDED_MIB_MAX} MiB of text`;
 
 /** Creates the error for a problem at an offset in the text. */
 type Refuse = (offset: number, why: string) => Error;
 
-/** Returns the contents of each document as nodes without aliases and merge keys. @throws what `refuse` returns */
+/** An expanded node, with the length of its text after the expansion. */
+interface Anchor {
+  node?: unknown;
+  length: number;
+}
+
+/**
+ * Returns the contents of each document as nodes without aliases, merge keys and repeated names. Aliases of one anchor share a node.
+ * @throws what `refuse` returns
+ */
 export function expandAliases(documents: readonly Document[], refuse: Refuse): unknown[] {
-  let remaining = ALIASES_MAX;
-  /** The nodes that are being expanded for an alias. */
-  const open = new Set<Node>();
-  const expand = (node: unknown, document: Document): unknown => {
+  let added = 0;
+  // `Alias.resolve` would search the whole document each time.
+  const anchors = new Map<string, Anchor>();
+  const expand = (node: unknown): unknown => {
     if (isAlias(node)) {
-      const target = node.resolve(document);
-      if (target === undefined) throw refuse(offsetOf(node), `there is no &${node.source}, for which *${node.source} stands`);
-      if (--remaining < 0 || open.has(target)) throw refuse(offsetOf(node), "its aliases expand to too many values");
-      open.add(target);
-      const expanded = expand(target, document);
-      open.delete(target);
-      return expanded;
+      const anchor = anchors.get(node.source);
+      if (anchor === undefined) throw refuse(offsetOf(node), `there is no &${node.source}, for which *${node.source} stands`);
+      added += anchor.length;
+      if (added > ADDED_MIB_MAX * 2 ** 20) throw refuse(offsetOf(node), TOO_MANY);
+      return anchor.node;
     }
-    if (isSeq(node)) return Object.assign(new YAMLSeq(), { range: node.range, items: node.items.map((item) => expand(item, document)) });
-    if (!isMap(node)) return node;
-    const pairs = node.items.map(({ key, value }) => new Pair(expand(key, document), expand(value, document)));
-    return Object.assign(new YAMLMap(), { range: node.range, items: merged(pairs, refuse) });
+    if (!isNode(node) || node.anchor === undefined) return expandItems(node);
+    const before = added;
+    const [start, end] = node.range ?? [0, 0];
+    const anchor: Anchor = { length: Infinity }; // for an alias within the node itself
+    anchors.set(node.anchor, anchor);
+    anchor.node = expandItems(node);
+    anchor.length = end - start + added - before;
+    return anchor.node;
   };
-  return documents.map((document) => expand(document.contents, document));
+  const expandItems = (node: unknown): unknown => {
+    if (isSeq(node)) return Object.assign(new YAMLSeq(), { range: node.range, items: node.items.map((item) => expand(item)) });
+    // The items of !!omap and !!pairs are bare pairs.
+    const items = isPair(node) ? [node] : isMap(node) ? node.items : undefined;
+    if (items === undefined) return node;
+    const pairs = items.map(({ key, value }) => new Pair(expand(key), expand(value)));
+    refuseRepeatedNames(pairs, refuse);
+    return Object.assign(new YAMLMap(), { range: (node as Node).range, items: merged(pairs, refuse) });
+  };
+  return documents.map((document) => {
+    anchors.clear();
+    return expand(document.contents);
+  });
+}
+
+/** Replaces the library's option `uniqueKeys`, which compares each name with every other. */
+function refuseRepeatedNames(pairs: readonly Pair[], refuse: Refuse): void {
+  const names = new Set<unknown>();
+  for (const pair of pairs) {
+    if (isScalar(pair.key) && typeof pair.key.value === "symbol") continue; // YAML 1.1 allows several merge keys
+    const name = nameOf(pair);
+    if (names.has(name)) throw refuse(offsetOf(pair.key), `the name ${JSON.stringify(name)} occurs twice; remove one of them`);
+    names.add(name);
+  }
 }
 
 /** A mapping's own keys override merged ones regardless of order, and in a list of merged mappings the earlier one wins. */
@@ -52,4 +87,4 @@ const isMerge = ({ key }: Pair): boolean => isScalar(key) && key.type === "PLAIN
 
 const nameOf = ({ key }: Pair): unknown => (isScalar(key) ? key.source : key);
 
-const offsetOf = (node: unknown): number => (node as Node).range?.[0] ?? 0;
+const offsetOf = (node: unknown): number => (node as Node | null)?.range?.[0] ?? 0;

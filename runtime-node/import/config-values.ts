@@ -3,12 +3,13 @@ import type { Bytes } from "../../core/bytes/bytes.ts";
 import { configPrefix, keyIn } from "../../core/recipes/config/config.ts";
 import { plainTextOf } from "../../core/recipes/config/values.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
-import { bytesOf } from "../cli/output/printer.ts";
+import { base64Of, bytesOf } from "../cli/output/printer.ts";
 import { printError } from "../visible-text.ts";
 import { namespaceOf } from "./backup-namespaces.ts";
 import type { InputFile } from "./input-file.ts";
 import { readEnv, readYaml } from "./names.ts";
-import { type Format, SEPARATOR, formatOf, readSource } from "./read-source.ts";
+import { valuesInPrintedJson } from "./printed-config.ts";
+import { type Format, SEPARATOR, formatOf, hasEnvName, readSource } from "./read-source.ts";
 import type { Source } from "./source.ts";
 import { sourceOf } from "./state-source.ts";
 
@@ -53,12 +54,21 @@ function nameOf(file: InputFile, key: Bytes): string {
 
 async function openSource(file: InputFile, { format: given, store }: ConfigFileOptions): Promise<Source> {
   const format = given ?? (await formatOf(file));
-  if (format === "yaml") return readYaml(file, SEPARATOR, { keepsTypes: true });
-  if (format === "env") return readEnv(file, { keepsTypes: true });
+  if (format === "yaml") return (given === undefined ? printedSource(file) : undefined) ?? readYaml(file, SEPARATOR, { keepsTypes: true });
+  if (format === "env") return readEnv(file, { keepsTypes: true, isGuessed: given === undefined && !hasEnvName(file) });
   const whole = await readSource(file, format);
   if (!whole.namespaces?.size) return whole;
   const advice = "Select one with the path /ns/NAME in --endpoints, where the default store is named default";
   if (store === undefined) throw new CommandError(`${file.name} has several stores. ${advice}`, EXIT.usage);
   const saved = namespaceOf(whole, store, advice);
   return saved === undefined ? whole : sourceOf(saved, `namespace ${store} of the backup`);
+}
+
+/** The output of `config get` with `-w json` or `-w fields` is valid YAML, but its top-level names are not the keys. */
+function printedSource(file: InputFile): Source | undefined {
+  const text = file.text();
+  if (/^"revision" : \d+\n/.test(text))
+    throw new CommandError(`${file.name} has an unsupported format (-w fields): run quorate config get with -w json`, EXIT.input);
+  const values = valuesInPrintedJson(text);
+  return values && { isNamed: true, entries: () => [...values].map(([key, value]) => ({ key: base64Of(key), value: btoa(value) })) };
 }

@@ -101,7 +101,11 @@ describe("a file of names and values", () => {
     ['{"a": {"b": 1},\n"a/b": 2}', 'it, line 2: the key "a/b" is already in line 1; remove one of them'],
     ["a: 1\n---\nb: 1\na: 2", 'it, line 4: the key "a" is already in line 1'],
     ["A=1\n\nA=2", 'it, line 3: the key "A" is already in line 1'],
-    ['{"a": 1,\n"a": 2}', "it, line 2: Map keys must be unique"],
+    ['{"a": 1,\n"a": 2}', 'it, line 2: the name "a" occurs twice'],
+    ["a: [{b: 1,\n  b: 2}]", 'it, line 2: the name "b" occurs twice'],
+    ["a: 1\nb: [+4930123456]", "it, line 2: this number would not keep its text"],
+    ['{"a": "\\ud800"}', "it, line 1: it has a lone surrogate"],
+    ["a: &x 1\n---\nb: *x", "it, line 3: there is no &x"],
     ["a: 1\nb:2", "it, line 2: "],
     ["a: 1\n? [b]\n: 2", "it, line 2: expected a name that is not empty"],
     ["a: &x 1\nc:\n  <<: *x", "it, line 3: a merge key (<<) needs a mapping"],
@@ -116,6 +120,16 @@ describe("a file of names and values", () => {
     ["A=1\nB", "it, line 2: expected NAME=VALUE"],
   ])("is refused as a whole: %j", async (text, message) => {
     await expect(read(text)).rejects.toThrow(message);
+  });
+
+  test("may have any number of aliases, each of which stands for the last anchor before it", async () => {
+    const services = Array.from({ length: 3_000 }, (_, n) => `s${n}: {<<: *a}`).join("\n");
+    expect(await read(`a: &a {p: 1}\n${services}\nb: &a {p: &a 2}\nc: *a`)).toMatchObject({ "s2999/p": "1", c: "2" });
+    await expect(read(`a: &a ${"x".repeat(100_000)}\nb: [${"*a,".repeat(200)}]`)).rejects.toThrow("at most 16 MiB");
+  });
+
+  test("may have a variable that is named like a property of every object", async () => {
+    expect(Object.entries(await read("__proto__=a"))).toEqual([["__proto__", "a"]]);
   });
 
   test("cannot expand without bound through aliases", async () => {
@@ -158,7 +172,7 @@ describe.each([{}, { format: "yaml" as const }])("JSON with comments, with the o
 
   test.each([
     ['{\n// one\n"a": 1\n"b": 2\n}', /line 4.*comma expected/],
-    ['/* 1\n2 */ {"a": 1,\n"a": 2}', /line 3: Map keys must be unique/],
+    ['/* 1\n2 */ {"a": 1,\n"a": 2}', /line 3: the name "a" occurs twice/],
     ["{\na: 1 // one\n}", /not valid JSON/],
     ['{"a": 1} // one\n{"b": 2}', /line [12]/],
     ["a: 1\n// note: two", /line 2.*comments begin with #/],

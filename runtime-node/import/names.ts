@@ -4,18 +4,26 @@
  */
 import { parseEnv } from "node:util";
 import { type Document, LineCounter, type Node, isMap, isScalar, isSeq, parseAllDocuments, visit } from "yaml";
+import { toUint8Array } from "../../core/bytes/bytes.ts";
+import { utf8Encode } from "../../core/bytes/utf8.ts";
+import { parseConfigValue } from "../../core/recipes/config/values.ts";
+import { INEXACT_YAML_NUMBER, isExactYamlNumber } from "../../core/recipes/config/yaml-numbers.ts";
+import { isWellFormed } from "../../core/values/text.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { lookAlikeIn } from "../config/look-alikes.ts";
 import { adviceAt, problemIn } from "../config/yaml-advice.ts";
 import { expandAliases } from "../config/yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
 import { parseCommentedJson } from "./json-comments.ts";
+import { AS_STORED, pairIn } from "./printed-config.ts";
 import type { Source } from "./source.ts";
 import { jsonOfText } from "./typed-text.ts";
 
 interface NamesOptions {
   /** For a configuration: each top-level name is a key, and its value is JSON. */
   readonly keepsTypes?: boolean;
+  /** Neither its name nor a flag says that the file is `.env`, so it may be some of the lines of `quorate config get`. */
+  readonly isGuessed?: boolean;
 }
 
 const SPLIT_DOCUMENTS = "If the documents are profiles, split the file at --- and import each part with its own --prefix";
@@ -35,8 +43,10 @@ class Found {
     this.#documentLines.push(line);
   }
 
-  /** @throws CommandError for a key that occurs twice */
+  /** @throws CommandError for a key that occurs twice, and for text that is not Unicode */
   add(key: string, value: string | Uint8Array, line: number): void {
+    if (!isWellFormed(key) || (typeof value === "string" && !isWellFormed(value)))
+      throw this.refuse(line, "it has a lone surrogate, which UTF-8 cannot hold: complete or remove the escape \\ud800 to \\udfff");
     const before = this.#values.get(key);
     if (before !== undefined) {
       const isInOtherDocument = before.line < (this.#documentLines.at(-1) ?? 0);
@@ -71,7 +81,7 @@ export function readYaml(file: InputFile, separator: string, { keepsTypes = fals
   const lines = new LineCounter();
   const found = new Found(file);
   const lineOf = (node: unknown): number => lines.linePos((node as Node | null)?.range?.[0] ?? 0).line;
-  const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false });
+  const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
   for (const document of documents as Document[]) {
     const isFurtherProfile = keepsTypes && document !== documents[0] && isMap(document.contents);
     if (isFurtherProfile) throw found.refuse(lineOf(document.contents), "a configuration is one document: split the file at ---");
@@ -89,9 +99,11 @@ export function readYaml(file: InputFile, separator: string, { keepsTypes = fals
       throw found.refuse(line, problemIn(text, line, problem));
     }
   }
+  // Text in JSON always has quotes, and the value of a plain key is only text.
+  const keepsSpelling = commented.kind === "valid" || !keepsTypes;
+  const jsonOf = (node: unknown): string => toJson(node, keepsSpelling, (at, why) => found.refuse(lineOf(at), why));
   const take = (node: unknown, path: string, line: number): void => {
     if (keepsTypes && path !== "") {
-      if (hasNonJsonNumber(node)) throw found.refuse(line, `${path} has a number that JSON cannot hold. If it is text, put it in quotes`);
       const isBinary = isScalar(node) && node.value instanceof Uint8Array;
       found.add(path, isBinary ? valueOf(node) : jsonOf(node), line);
     } else if (isMap(node) && node.items.length > 0) {
@@ -101,7 +113,7 @@ export function readYaml(file: InputFile, separator: string, { keepsTypes = fals
         if (name === "") throw found.refuse(at, "expected a name that is not empty");
         take(value, path === "" ? name : `${path}${separator}${name}`, at);
       }
-    } else if (path !== "") found.add(path, valueOf(node), line);
+    } else if (path !== "") found.add(path, isMap(node) || isSeq(node) ? jsonOf(node) : valueOf(node), line);
     else if (node !== null && !(isScalar(node) && node.value === null) && !isMap(node))
       throw found.refuse(lineOf(node), `expected names with values, such as color: blue${adviceFor(text, lineOf(node))}`);
   };
@@ -136,44 +148,40 @@ function adviceFor(text: string, line: number): string {
   return advice === undefined ? "" : ` (${advice})`;
 }
 
-/** The value of a key: the text of a single value, and the JSON of a list or an empty object. */
+/** The text of a single value. */
 function valueOf(node: unknown): string | Uint8Array {
-  if (isMap(node) || isSeq(node)) return jsonOf(node);
   if (!isScalar(node) || node.value === null) return "";
   const { value } = node;
   return typeof value === "string" || value instanceof Uint8Array ? value : (node.source ?? String(value));
 }
 
-/** Infinity, NaN, or leading zeros, which may mean a postal code or an octal number. */
-function hasNonJsonNumber(node: unknown): boolean {
-  if (isSeq(node)) return node.items.some(hasNonJsonNumber);
-  if (isMap(node)) return node.items.some(({ value }) => hasNonJsonNumber(value));
-  if (!isScalar(node) || typeof node.value !== "number") return false;
-  return !Number.isFinite(node.value) || /^0\d/.test(node.source ?? "");
-}
-
-/** A number as JSON writes it. Others, such as 0x1F, have to be converted. Source: RFC 8259 section 6 */
-const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/;
-/** The other spellings of an integer in YAML. */
-const OTHER_INTEGER = /^(\+[1-9]\d*|0x[\da-fA-F]+|0o[0-7]+)$/;
-
-/** Writes a part of a document as JSON, with all digits of its numbers. */
-function jsonOf(node: unknown): string {
-  if (isSeq(node)) return `[${node.items.map((item) => jsonOf(item)).join()}]`;
-  if (isMap(node)) return `{${node.items.map(({ key, value }) => `${JSON.stringify(nameOf(key))}:${jsonOf(value)}`).join()}}`;
+/** Writes a part of a document as JSON, with its numbers as they are written. @param keepsSpelling see `isExactYamlNumber` */
+function toJson(node: unknown, keepsSpelling: boolean, refuse: (node: unknown, why: string) => Error): string {
+  if (isSeq(node)) return `[${node.items.map((item) => toJson(item, keepsSpelling, refuse)).join()}]`;
+  if (isMap(node)) {
+    const members = node.items.map(({ key, value }) => {
+      if (!isScalar(key)) throw refuse(key, "expected a name before the colon. If the brackets are text, put the value in quotes");
+      return `${JSON.stringify(nameOf(key))}:${toJson(value, keepsSpelling, refuse)}`;
+    });
+    return `{${members.join()}}`;
+  }
   if (!isScalar(node)) return "null";
-  const { value, source = "" } = node;
+  const { value, source = "", tag } = node;
   if (value instanceof Uint8Array) return JSON.stringify(Buffer.from(value).toString("base64"));
-  if (typeof value !== "number") return JSON.stringify(value);
-  if (JSON_NUMBER.test(source)) return source;
-  return OTHER_INTEGER.test(source) ? String(BigInt(source)) : JSON.stringify(value);
+  if (typeof value !== "number") return JSON.stringify(value instanceof Date ? source : value);
+  if (!isExactYamlNumber(source, keepsSpelling || tag !== undefined)) throw refuse(node, INEXACT_YAML_NUMBER);
+  return source;
 }
 
 /** The name before a colon; empty if there is none. */
 function nameOf(key: unknown): string {
-  if (!isScalar(key) || key.value === null) return "";
-  return typeof key.value === "string" ? key.value : key.source!;
+  if (!isScalar(key)) return "";
+  return typeof key.value === "string" ? key.value : (key.source ?? "");
 }
+
+/** Why a line is refused whose value differs between JSON and `.env`. It quotes nothing. */
+const AMBIGUOUS_ESCAPES =
+  "the backslashes can be those of .env or of JSON. For a .env file, pass --format env. From quorate config get, keep the first line";
 
 const BASE64_LINE = /^\s*[A-Za-z\d+/]+={0,2}\s*(-----END.*)?$/;
 
@@ -182,39 +190,63 @@ const BASE64_LINE = /^\s*[A-Za-z\d+/]+={0,2}\s*(-----END.*)?$/;
  * Source: https://nodejs.org/api/environment_variables.html#dotenv
  * @throws CommandError with the line
  */
-export function readEnv(file: InputFile, { keepsTypes = false }: NamesOptions = {}): Source {
+export function readEnv(file: InputFile, { keepsTypes = false, isGuessed = false }: NamesOptions = {}): Source {
   const found = new Found(file);
   const lines = file.text().split("\n");
+  if (lines[0] === AS_STORED) return readAsStored(found, lines, keepsTypes);
   for (let at = 0; at < lines.length; at++) {
     const number = at + 1;
-    let line = lines[at]!;
+    const line = lines[at]!;
     if (/^\s*(#|$)/.test(line)) continue;
     const [, name, begin] = /^\s*(?:export\s+)?([^\s=#"'`]+)\s*=\s*(.*)$/.exec(line) ?? [];
     if (name === undefined) {
       const alike = lookAlikeIn(line);
       throw found.refuse(number, `expected NAME=VALUE${alike === undefined ? "" : ` (${alike})`}`);
     }
-    const quote = /^["'`]/.exec(begin!)?.[0];
+    let written = begin!;
+    const quote = /^["'`]/.exec(written)?.[0];
     if (quote === undefined) {
       // A line of base64 with padding would be read as a name.
-      const opensPem = begin!.includes("-----BEGIN") && !begin!.includes("-----END");
-      const isContinued = opensPem && BASE64_LINE.test(lines.slice(at + 1).find((next) => next.trim() !== "") ?? "");
+      const opensPem = written.includes("-----BEGIN") && !written.includes("-----END");
+      const isContinued = opensPem && BASE64_LINE.test(nextText(lines, at));
       if (isContinued) throw found.refuse(number, `the value of ${name} has several lines: put it in quotes`);
-      if (/^#|\S#/.test(begin!))
+      if (/^#|\S#/.test(written))
         throw found.refuse(number, `is # a part of ${name} or a comment? Put the value in quotes, or a space before the #`);
     } else {
       // The value may have several lines.
-      while (line.indexOf(quote, line.indexOf(quote) + 1) < 0) {
+      for (let last = written.slice(1); !last.includes(quote); last = lines[at]!) {
         if (++at === lines.length) throw found.refuse(number, `the value of ${name} has no ${quote} at its end`);
-        line += `\n${lines[at]}`;
+        written += `\n${lines[at]}`;
       }
-      const end = line.indexOf(quote, line.indexOf(quote) + 1);
-      if (line[end - 1] === "\\" || !/^\s*(#.*)?$/.test(line.slice(end + 1)))
+      const end = written.indexOf(quote, 1);
+      if (written[end - 1] === "\\" || !/^\s*(#.*)?$/.test(written.slice(end + 1)))
         throw found.refuse(number, `the value of ${name} has a ${quote} within its quotes: use another kind of quotes around it`);
     }
-    const value = parseEnv(line)[name] ?? "";
+    // With a fixed name, because the result cannot have a property __proto__.
+    const value = parseEnv(`VALUE=${written}`)["VALUE"] ?? "";
+    if (isGuessed && quote === '"' && ![value, written].includes(parseConfigValue(utf8Encode(written)) as string))
+      throw found.refuse(number, AMBIGUOUS_ESCAPES);
     if (keepsTypes) found.add(name, quote === undefined ? jsonOfText(value) : JSON.stringify(value), number);
     else found.add(name, value, number);
+  }
+  return found.source();
+}
+
+/** The first line after a line that is not blank. */
+function nextText(lines: readonly string[], after: number): string {
+  let at = after + 1;
+  while (lines[at]?.trim() === "") at++;
+  return lines[at] ?? "";
+}
+
+/** Reads the lines of `quorate config get`. As a plain key, a string loses its quotes, as it does in a `.env` file. */
+function readAsStored(found: Found, lines: readonly string[], keepsTypes: boolean): Source {
+  for (const [at, line] of lines.entries()) {
+    if (/^(#|\s*$)/.test(line)) continue;
+    const [key, stored] = pairIn(line) ?? [];
+    if (stored === undefined) throw found.refuse(at + 1, "expected NAME=VALUE");
+    const value = keepsTypes ? undefined : parseConfigValue(stored, JSON.parse);
+    found.add(key!, typeof value === "string" ? value : toUint8Array(stored), at + 1);
   }
   return found.source();
 }

@@ -7,6 +7,7 @@ import { readEtcdDatabase } from "./etcd-database.ts";
 import { readEtcdNamespaces } from "./etcd-state.ts";
 import type { InputFile } from "./input-file.ts";
 import { isExport, isExportValue, readJson } from "./json.ts";
+import { AS_STORED } from "./printed-config.ts";
 import { readQuorateBackup } from "./quorate-backup.ts";
 import type { Source } from "./source.ts";
 import { ZOOKEEPER_MAGIC, readZooKeeperSnapshot } from "./zookeeper-snapshot.ts";
@@ -77,14 +78,18 @@ function errUnsupportedFormat(file: InputFile, format: string): CommandError {
   return new CommandError(`${file.name} has an unsupported format (${format}): convert it to YAML or JSON`, EXIT.input);
 }
 
+/** Whether the name of a file says that it is a `.env` file. */
+export const hasEnvName = (file: InputFile): boolean => /^\.env(\.|$)|\.env(\.gz)?$/i.test(basename(file.name));
+
 async function textFormatOf(file: InputFile): Promise<Format> {
   const name = basename(file.name).replace(/\.gz$/i, "");
   const otherFormat = OTHER_NAMES.exec(name)?.[1]?.toUpperCase();
   const isYamlName = /\.ya?ml$/i.test(name);
-  const isEnvName = /^\.env(\.|$)|\.env$/i.test(name);
+  const isEnvName = hasEnvName(file);
   let first: string | undefined;
   for (const line of file.lines()) {
     first ??= line.trim() === "" ? undefined : line;
+    if (line === AS_STORED) return "env";
     if (isIgnorable(line)) continue;
     const isSection = otherFormat === "TOML" ? /^\s*\[/.test(line) : SECTION.test(line);
     if (isSection && !isYamlName && !isEnvName) throw errUnsupportedFormat(file, otherFormat ?? "TOML or INI");

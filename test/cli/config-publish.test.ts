@@ -38,7 +38,9 @@ test.each([
     'n: 1\ns: "1"\nnone:\ndb: { on: true, id: 12345678901234567890 }',
     { n: "1", s: '"1"', none: "null", db: '{"on":true,"id":12345678901234567890}' },
   ],
-  ["hex.yaml", "id: 0xFFFFFFFFFFFFFFFF", { id: "18446744073709551615" }],
+  ["tags.yaml", "a: !!float 1.50\nb: [-1.5, 0]\nc: { null: 1, 1.10: 2 }", { a: "1.50", b: "[-1.5,0]", c: '{"null":1,"1.10":2}' }],
+  ["types.yaml", "a: !!timestamp 2027-01-08\nb: !!omap [c: 1]", { a: '"2027-01-08"', b: '[{"c":1}]' }],
+  ["numbers.json", '{"a": 1.50, "b": [1e3]}', { a: "1.50", b: "[1e3]" }],
   ["a.json", '{ // comment\n"s": "true", "list": [1] }', { s: '"true"', list: "[1]" }],
   [".env", 'N=1\nS="1"\nON=true\nV=1.10\nE=\nT=a b', { N: "1", S: '"1"', ON: "true", V: '"1.10"', E: '""', T: '"a b"' }],
   ["plain.jsonl", exported("a", "b/c"), { a: "1", "b/c": "1" }],
@@ -49,8 +51,11 @@ test.each([
 
 test.each([
   ["", "has no values"],
-  ["zip: 01234", "line 1: zip has a number"],
-  ["a: [.inf]", "line 1: a has a number"],
+  ...["01234", ".inf", "1.10", "1234e56", "+4930123456", "-0700", "0xFF", "-0", "0.12345678901234567891", "!!int 0644"].map((number) => [
+    `a:\n  b: [${number}]`,
+    "line 2: this number would not keep its text",
+  ]),
+  ["a:\n  [b]: 1", "line 2: expected a name"],
   ["a: 1\n---\nb: 2", "line 3: a configuration is one document"],
 ])("the file %j is refused", async (text, message) => {
   await expect(read("a.yaml", text)).rejects.toThrow(message);
@@ -86,6 +91,29 @@ test.for<[string, string[], string]>([
   expect(stdout + stderr).not.toMatch(/SECRET|987654/);
   expect(stderr).toContain(place);
   expect(stderr).toContain("--show-values");
+});
+
+test("outside a terminal, the error for a number still says what to write", async () => {
+  const { stderr } = await publish("hidden", "pin: 987654.0");
+  expect(stderr).toContain("line 1: this number would not keep its text. If it is text, put it in quotes");
+  expect(stderr).not.toContain("987654");
+});
+
+test("config get prints each value alike, whatever its key, in forms that publish reads back", async () => {
+  const values = { folder: '"C:\\\\new"', id: "912345678901234567", response_put: "1.50", type: "PUT" };
+  await publishConfig(
+    q,
+    "source",
+    Object.entries(values).map(([key, value]) => ({ key, value: utf8Encode(value) })),
+  );
+  for (const form of ["simple", "json"]) {
+    const flags = ["--endpoints", server.url, "--token", server.client.token, "-w", form];
+    const { stdout } = await runCommand(process.execPath, [QUORATE_SCRIPT, "config", "get", "source", ...flags]);
+    if (form === "json") expect(JSON.parse(stdout)).toHaveProperty("values", values);
+    await publish(`copy-${form}`, stdout);
+    const { entries } = await readConfig(q, `copy-${form}`);
+    expect(Object.fromEntries([...entries].map(([key, { value }]) => [key, value]))).toEqual(values);
+  }
 });
 
 test("a line of a PEM value without quotes does not become a key", async () => {

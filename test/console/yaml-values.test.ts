@@ -9,3 +9,13 @@ test("a JSON key << is unchanged after editing as YAML", async () => {
   const json = '{"<<":{"a":1}}';
   expect(await jsonOf(await asYaml(json))).toBe(json);
 });
+
+test("numbers keep their text when a value is edited as YAML", async () => {
+  const json = '{"1.10":[1.10,1e3,-0,912345678901234567,0.12345678901234567891,1.5,"1.10"]}';
+  expect(await jsonOf(await asYaml(json))).toBe(json);
+  expect(await jsonOf("1.10: a")).toBe('{"1.10":"a"}');
+});
+
+test.each(["1.10", "+4930123456", "0644", ".inf"])("the YAML number %s is refused with its line", async (number) => {
+  await expect(jsonOf(`a: 1\nb: ${number}`)).rejects.toThrow("Line 2: this number would not keep its text");
+});

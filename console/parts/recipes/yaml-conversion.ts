@@ -1,14 +1,25 @@
 /** Converts the values of a configuration between JSON and YAML. The YAML package is loaded on first use. */
 import { type ParseError, parseTree, stripComments } from "jsonc-parser";
+import { INEXACT_YAML_NUMBER, isExactYamlNumber } from "../../../core/recipes/config/yaml-numbers.ts";
 import { isJson } from "../format.ts";
 
-/** Returns JSON or YAML as JSON, with all digits of its whole numbers. @throws Error with the position of the syntax error if it is neither */
+/** Returns JSON or YAML as JSON, with its numbers as they are written. @throws Error with the position of the problem if it is neither */
 export async function jsonOf(text: string): Promise<string> {
   if (isJson(text)) return text;
-  const { parse } = await import("yaml");
-  const value: unknown = parse(withoutJsonComments(text), { intAsBigInt: true, merge: true });
-  const json = JSON.stringify(value ?? null, (_, part: unknown) => (typeof part === "bigint" ? `${DIGITS}${part}` : part));
-  return json.replace(new RegExp(`"${DIGITS}(-?\\d+)"`, "g"), "$1");
+  const { LineCounter, parseDocument, visit } = await import("yaml");
+  const lineCounter = new LineCounter();
+  const document = parseDocument(withoutJsonComments(text), { lineCounter, merge: true });
+  if (document.errors[0] !== undefined) throw document.errors[0];
+  visit(document, {
+    Scalar: (role, node) => {
+      if (typeof node.value !== "number") return;
+      const { source = "", tag, range } = node;
+      if (role !== "key" && !isExactYamlNumber(source, tag !== undefined))
+        throw new SyntaxError(`Line ${lineCounter.linePos(range![0]).line}: ${INEXACT_YAML_NUMBER}.`);
+      node.value = role === "key" ? source : `${NUMBER}${source}`;
+    },
+  });
+  return JSON.stringify(document.toJS() ?? null).replaceAll(new RegExp(`"${NUMBER}([^"]+)"`, "g"), "$1");
 }
 
 /** YAML would read the comments of JSON as parts of names and values. @throws SyntaxError for invalid JSON with comments */
@@ -24,18 +35,25 @@ function withoutJsonComments(text: string): string {
   return text;
 }
 
-/** Marks an integer that is temporarily written as a string, because `JSON.stringify` does not support BigInt. */
-const DIGITS = "\ue000int:";
+/** Marks a number that is temporarily a string, because both serialisers would change its text. */
+const NUMBER = "\ue000number:";
 
-/** Converts JSON to YAML. */
+/** Converts JSON to YAML. A number such as 1.50 gets a tag, without which `jsonOf` would refuse it. */
 export async function asYaml(json: string): Promise<string> {
-  const { Document, parse, visit } = await import("yaml");
-  const document = new Document(parse(json, { intAsBigInt: true }));
+  const { parseDocument, visit } = await import("yaml");
+  const document = parseDocument(json);
+  if (document.errors[0] !== undefined) throw document.errors[0];
   visit(document, {
+    Collection: (_, node) => void (node.flow = false),
     Scalar: (_, node) => {
+      const { value, source = "" } = node;
+      if (typeof value === "number") node.value = `${NUMBER}${source}`;
       // Without quotes, it would be read back as a merge key.
-      if (node.value === "<<") node.type = "QUOTE_DOUBLE";
+      if (value !== "<<") delete node.type;
     },
   });
-  return document.toString({ lineWidth: 0 });
+  return document.toString({ lineWidth: 0 }).replaceAll(new RegExp(`${NUMBER}([-+.\\deE]+)`, "g"), (_, source: string) => {
+    if (isExactYamlNumber(source, false)) return source;
+    return `${/[.eE]/.test(source) ? "!!float" : "!!int"} ${source}`;
+  });
 }

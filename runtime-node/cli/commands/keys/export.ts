@@ -20,6 +20,7 @@ export function command(): Command {
   command.addOption(new Option("--prefix <TEXT>", "only keys that start with this text").default("", "all keys"));
   command.withNotes(
     'Each line is {"key":"…","value":"…"} with both in base64. Keys with a lease also have "lease", its ID, and "ttl", its full time to live in seconds. ' +
+      "Content types are not exported: quorate snapshot save keeps them. " +
       "If the cluster has namespaces, select one store with the path of --endpoints: /ns/NAME or /ns/default.",
   );
   return onCluster<{ prefix: string }>(command, async ({ cluster }, _, { prefix }) => {

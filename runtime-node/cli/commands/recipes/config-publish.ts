@@ -29,9 +29,9 @@ interface PublishFlags {
 }
 
 const NOTES = `The file has a format of quorate import; - is standard input. Each top-level name of YAML or JSON is a key, and its value keeps its
-type. In a .env file, a value in quotes is text, and others get their type as arguments do. Arguments override the file. Keys that
-the file lacks are kept and listed. An unchanged value is published again if it was last changed together with a key that is now left
-out, because readers hold it back if that key is invalid.`;
+type. In a .env file, a value in quotes is text, and others get their type as arguments do. The output of config get is read too.
+Arguments override the file. Keys that the file lacks are kept and listed. An unchanged value is published again if it was last changed
+together with a key that is now left out, because readers hold it back if that key is invalid.`;
 
 export function publishCommand(): Command {
   const command = newCommand("publish", "publish a YAML, JSON or .env file, or KEY=VALUE arguments, in one revision");

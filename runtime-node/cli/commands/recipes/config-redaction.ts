@@ -3,7 +3,10 @@ import { isQuorateError } from "../../../../core/errors.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 
 /** What follows the file's name in the messages that quote none of its contents. */
-const WITHOUT_CONTENTS = /^ (has an unsupported format|has no values for|has several stores|is a directory|is not UTF-8 text)/;
+const WITHOUT_CONTENTS = [
+  /^ (has an unsupported format|has no values for|has several stores|is a directory|is not UTF-8 text)/,
+  /^, line \d+: (this number would not keep its text|the backslashes can be those of)/,
+];
 
 /** Adds the advice on how to see what was left out. */
 export function redacted(problem: string): string {
@@ -15,7 +18,7 @@ export function redactFileError(error: unknown, name: string): unknown {
   const isOfFileSystem = error instanceof Error && "syscall" in error;
   if (isOfFileSystem) return error;
   const rest = error instanceof Error && error.message.startsWith(name) ? error.message.slice(name.length) : "";
-  if (WITHOUT_CONTENTS.test(rest)) return error;
+  if (WITHOUT_CONTENTS.some((pattern) => pattern.test(rest))) return error;
   const line = /^, line \d+/.exec(rest)?.[0] ?? "";
   return new CommandError(redacted(`${name}${line} is not valid`), error instanceof CommandError ? error.exitCode : EXIT.failed);
 }

@@ -1,8 +1,8 @@
 /** `quorate config`: reads and publishes the values of a configuration. */
 import type { Command } from "commander";
-import type { Bytes } from "../../../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import { type ConfigSnapshot, readConfig, subscribeConfig } from "../../../../core/recipes/config/config.ts";
+import { printedJson, printedLines } from "../../../import/printed-config.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../connection/outage-log.ts";
 import { publishCommand } from "./config-publish.ts";
@@ -18,6 +18,7 @@ export function command(): Command {
     "config publish shop settings.yaml --dry-run          # prints the difference",
     "config get shop",
     "config get shop --rev 42        # the values at revision 42",
+    "config get staging | quorate config publish shop -   # copies the values",
     "config rollback shop 42",
     "config watch shop",
   ]);
@@ -27,9 +28,10 @@ export function command(): Command {
 
 function shown({ entries, revision }: ConfigSnapshot): Shown {
   const all = [...entries];
+  const values = new Map(all.map(([key, { value }]) => [key, value]));
   return {
-    simple: () => all.map(([key, { value }]) => `${key}=${value}\n`).join("") as Bytes,
-    json: () => ({ revision, values: Object.fromEntries(all.map(([key, { value }]) => [key, utf8Decode(value)])) }),
+    simple: () => printedLines(values),
+    json: () => printedJson(values, revision),
     isEmpty: all.length === 0,
     table: () => ({
       heads: ["KEY", "VALUE", "REVISION"],
