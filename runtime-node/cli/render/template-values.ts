@@ -1,22 +1,19 @@
 /** Stored values as templates see them, and the filters that would otherwise change them without an error. */
 import type { Liquid } from "liquidjs";
 import { fromUint8Array } from "../../../core/bytes/bytes.ts";
-import { parseExactly } from "../../../core/exact-json.ts";
+import { isRawNumber, parseExactly } from "../../../core/exact-json.ts";
 import { UnsafeValueError, errNotScalar, scalarText } from "./escaping.ts";
 import { ExactNumber } from "./exact-number.ts";
 import type { Filter } from "./missing-values.ts";
 import { BinaryValue, textIn } from "./sources.ts";
 
-/** The prototype of objects. It has no names that could be mistaken for fields, and filters for text cannot make `[object Object]` of it. */
+/** The prototype of objects. It has no names to mistake for fields, and filters for text cannot make `[object Object]` of it. */
 const RECORD: object = Object.assign(Object.create(null) as object, {
   [Symbol.toPrimitive](hint: string): number {
     if (hint === "number") return NaN;
     throw errNotScalar(this);
   },
 });
-
-/** Not yet among TypeScript's own types. */
-const isRawJson = (JSON as unknown as { isRawJSON(value: unknown): value is { readonly rawJSON: string } }).isRawJSON;
 
 /** Copies data from `parseExactly` for a template. */
 export function forTemplate<T>(data: T): T {
@@ -27,7 +24,7 @@ export function forTemplate<T>(data: T): T {
     // All long integers behave alike, including the few that a number can hold.
     if (typeof value === "number" && Math.abs(value) > Number.MAX_SAFE_INTEGER) return numberOf(String(value));
     if (typeof value !== "object" || value === null || value instanceof BinaryValue) return value;
-    if (isRawJson(value)) return numberOf(value.rawJSON);
+    if (isRawNumber(value)) return numberOf(value.rawJSON);
     if (Array.isArray(value)) return value.map(copy);
     const record = Object.create(RECORD) as Record<string, unknown>;
     for (const [name, field] of Object.entries(value)) record[name] = copy(field);
