@@ -6,6 +6,7 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
 import type { Call } from "../wire/wire.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
+import { writeJson } from "../../core/values/json.ts";
 import { serverOf } from "../operations/operation.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -55,7 +56,7 @@ export async function announceService(
   const ttlSeconds = holdTtlSeconds(ttl, UNLIMITED_TTL);
   const path = pathWith(instancePath(name, id), { ttl: `${ttlSeconds}s`, force });
   const headers = { ...headersOf(context, secret).headers, "quorate-announcement": "true" };
-  const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", info, { headers });
+  const call = callOf<{ revision: number; secret?: string }>("PUT", path, "revision", undefined, { headers, body: writeJson(info) });
   const entered = await serverOf(context, "announceService").call(call, signal);
   return { id, ttlSeconds, secret: secret ?? entered.secret!, revision: entered.revision };
 }

@@ -1,7 +1,7 @@
 /** Reads a file in any format of `quorate import` as the values of a configuration. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { configPrefix, keyIn } from "../../core/recipes/config/config.ts";
-import { plainTextOf } from "../../core/recipes/config/values.ts";
+import { plainTextOf } from "../../core/values/text.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { base64Of, bytesOf } from "../cli/output/printer.ts";
 import { printError } from "../visible-text.ts";

@@ -8,8 +8,6 @@ import type { Bytes } from "../../bytes/bytes.ts";
 import { readJson } from "../../values/json.ts";
 import { plainTextOf } from "../../values/text.ts";
 
-export { plainTextOf };
-
 /** Why a binary value cannot be used. */
 export const BINARY_VALUE = "the value is neither JSON nor UTF-8 text";
 
