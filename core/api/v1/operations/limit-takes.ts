@@ -42,7 +42,8 @@ export class LimitTakes {
   readonly #scheduler: Scheduler;
   /** The groups that can still be joined. */
   readonly #gathering = new Map<string, Group>();
-  #groupsInFlight = 0;
+  /** The newest group of each key that is being decided. */
+  readonly #inFlight = new Map<string, readonly Batch[]>();
 
   /** @param hasOthers see `SharedWrites` */
   constructor(scheduler: Scheduler, hasOthers: () => boolean) {
@@ -89,10 +90,10 @@ export class LimitTakes {
   }
 
   async #gatherAndDecide(key: string, name: string, batches: readonly Batch[]): Promise<boolean> {
-    // The calls of one request arrive within a microtask. Only a busy member also waits for the other requests that it has received.
-    await (this.#groupsInFlight > 0 ? this.#scheduler.yield("request") : undefined);
+    // The calls of one request arrive within a microtask. Only a caller that is busy also waits for its other requests.
+    await (this.#inFlight.has(key) ? this.#scheduler.yield("request") : undefined);
     if (this.#gathering.get(key)?.batches === batches) this.#gathering.delete(key);
-    this.#groupsInFlight++;
+    this.#inFlight.set(key, batches);
     try {
       return await decideAll(name, batches.flat(), batches.length > 1);
     } catch (error) {
@@ -100,7 +101,7 @@ export class LimitTakes {
       if (batches.length === 1 || !isQuorateError(error) || isTransient(error) || mayHaveSucceeded(error)) throw error;
       return false;
     } finally {
-      this.#groupsInFlight--;
+      if (this.#inFlight.get(key) === batches) this.#inFlight.delete(key);
     }
   }
 }
