@@ -1,6 +1,6 @@
 /**
- * Chooses whether a schema gets an integer beyond 2^53 as a number or a string. Most are strings already, because they would be rounded. But
- * about one ID in a hundred prints the same digits as a number, and is read as one. It becomes a string too if the schema refuses the
+ * Chooses whether a schema gets an integer beyond 2^53 as a number or a string. Most are strings already, because they would be rounded.
+ * But about one ID in a hundred prints the same digits as a number, and is read as one. It becomes a string too if the schema refuses the
  * number, or makes another bigint of it.
  */
 

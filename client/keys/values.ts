@@ -64,8 +64,8 @@ export const bytes: SyncCodec<Uint8Array> = {
 };
 
 /**
- * JSON values, without validation. A number that JavaScript would round, such as an ID of 18 digits, is read as a string. A write is refused
- * if JSON cannot hold a part of the value, such as a `Map` or NaN.
+ * JSON values, without validation. A number that JavaScript would round, such as an ID of 18 digits, is read as a string. A write is
+ * refused if JSON cannot hold a part of the value, such as a `Map` or NaN.
  */
 export function json<T = unknown>(): SyncCodec<T>;
 /**

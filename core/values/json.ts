@@ -51,7 +51,9 @@ function isPlain(value: unknown, levels: number): boolean {
 
 /** A replacer. @param part the result of `toJSON`, if there is one */
 function checkPart(this: Readonly<Record<string, unknown>>, name: string, part: unknown): unknown {
-  const problem = part === null && this[name] instanceof Date ? "an invalid Date: write null" : whyNotJson(part, Array.isArray(this));
+  // oxlint-disable-next-line no-restricted-globals -- it tests a type, and reads no clock
+  const isInvalidDate = part === null && this[name] instanceof Date;
+  const problem = isInvalidDate ? "an invalid Date: write null" : whyNotJson(part, Array.isArray(this));
   if (problem === undefined) return Object.is(part, -0) ? rawNumber("-0") : part;
   const what = name === "" ? "it" : `its ${Array.isArray(this) ? `item ${name}` : `member ${JSON.stringify(name)}`}`;
   throw errBadValue(`the value cannot be written as JSON, because ${what} is ${problem}`);

@@ -1,4 +1,4 @@
-/** The numbers of a JSON text that a number of JavaScript would change. Readers get them as strings, which is how `.env` files hold them too. */
+/** The numbers of a JSON text that a number of JavaScript would change. Readers get them as strings. */
 
 /** The digits that programs print for a floating-point number. They differ in the last one, and mean the same number. */
 const FLOAT_DIGITS = 17;

@@ -1,4 +1,4 @@
-/** Converts values between text and UTF-8 without changing them. core/bytes/utf8.ts replaces what it cannot convert, and is for messages. */
+/** Converts values between text and UTF-8 without changing them. core/bytes/utf8.ts replaces what it cannot convert. */
 import type { Bytes } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadValue } from "../errors.ts";

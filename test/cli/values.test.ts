@@ -39,7 +39,7 @@ async function http(method: string, path: string, body?: string | Buffer): Promi
     body: body === undefined ? null : new Uint8Array(Buffer.from(body)),
   });
   const received = Buffer.from(await reply.arrayBuffer());
-  if (!reply.ok) throw new Error(`${reply.status} ${received}`);
+  if (!reply.ok) throw new Error(`${reply.status} ${String(received)}`);
   return received;
 }
 
@@ -176,7 +176,7 @@ test("an update of one member leaves the text of the others as it is", async () 
     const name = newName();
     await http("PUT", `kv/${name}`, `{"state":1,"other":${one.json}}`);
     await q.keys("", codec).update(name, (value) => ({ ...(value as object), state: 2 }));
-    expect(`${await http("GET", `kv/${name}`)}`).toBe(`{"state":2,"other":${one.json}}`);
+    expect(String(await http("GET", `kv/${name}`))).toBe(`{"state":2,"other":${one.json}}`);
   };
   await fc.assert(fc.asyncProperty(jsonSample, fc.constantFrom(...JSON_CODECS), check), RUNS);
 });
@@ -185,18 +185,18 @@ test("JSON within a request is stored as it was written", async () => {
   const check = async (one: JsonSample): Promise<void> => {
     const name = newName();
     await http("POST", "txn", `{"success":[{"op":"put","key":"${name}","value":{"json":${one.json}}}]}`);
-    expect(`${await http("GET", `kv/${name}`)}`).toBe(one.json);
+    expect(String(await http("GET", `kv/${name}`))).toBe(one.json);
     await http("POST", `queues/${name}/batch`, `{"messages":[{"json":${one.json}}]}`);
     expect((await q.queue(name).take())[0]?.value).toBe(one.json);
     await http("PATCH", `config/${name}`, `{"set":{"k":${one.json}}}`);
-    expect(`${await http("GET", `config/${name}`)}`).toContain(`{"k":${one.json}}`);
+    expect(String(await http("GET", `config/${name}`))).toContain(`{"k":${one.json}}`);
 
     await http("PUT", `services/${name}/a?ttl=1h`, `{"address":"10.0.0.1","weight":2.0,"meta":{"k":${one.json}}}`);
     await http("PUT", `services/${name}/a/maintenance`); // which rewrites the entry
-    expect(`${await http("GET", `services/${name}`)}`).toContain(`"meta":{"k":${one.json}}`);
+    expect(String(await http("GET", `services/${name}`))).toContain(`"meta":{"k":${one.json}}`);
     expect((await q.services.list(name)).map(({ weight, meta }) => [weight, meta])).toEqual([[2, { k: one.value }]]);
     await http("PUT", `groups/${name}/a?ttl=1m`, one.json);
-    expect(`${await http("GET", `groups/${name}`)}`).toContain(`"data":${one.json},`);
+    expect(String(await http("GET", `groups/${name}`))).toContain(`"data":${one.json},`);
     expect((await q.group(name).view()).members[0]?.data).toEqual(one.value);
   };
   await fc.assert(fc.asyncProperty(jsonSample, check), RUNS);
@@ -256,7 +256,7 @@ function shell(script: string, input: Buffer | string = ""): Promise<Buffer> {
   const command = `quorate() { "$NODE" "$SCRIPT" --endpoints "$URL" --token "$TOKEN" "$@"; }; ${script}`;
   return new Promise((resolve, reject) => {
     execFile("sh", ["-ec", command], { env, encoding: "buffer" }, (error, stdout, stderr) =>
-      error === null ? resolve(stdout) : reject(new Error(`${stderr}`)),
+      error === null ? resolve(stdout) : reject(new Error(String(stderr))),
     ).stdin!.end(input);
   });
 }
@@ -297,10 +297,10 @@ test("commands and templates pass JSON on unchanged", async () => {
     await http("PUT", `config/${name}/k`, list);
     await http("PUT", `services/${name}/a?ttl=1h`, `{"address":"10.0.0.1","meta":{"k":${list}}}`);
     await shell(`quorate config get ${name} -w json | quorate config publish ${name}-copy -`);
-    expect(`${await http("GET", `config/${name}-copy/k`)}`).toBe(list);
+    expect(String(await http("GET", `config/${name}-copy/k`))).toBe(list);
     const template = `{{ config.${name}.k | json | raw }} {{ services.${name}[0].meta.k | json | raw }}`;
-    expect(`${await render(template)}`).toBe(`${list} ${list}`);
-    expect(JSON.parse(`${await shell(`quorate service list ${name} -w json`)}`)).toMatchObject([
+    expect(String(await render(template))).toBe(`${list} ${list}`);
+    expect(JSON.parse(String(await shell(`quorate service list ${name} -w json`)))).toMatchObject([
       { meta: { k: JSON.parse(JSON.stringify(samples.map(({ value }) => value))) } },
     ]);
   };
