@@ -240,7 +240,7 @@ function guardMemory(
     pressure: () => pressureOn(memory),
     onClosed: () => onFull("unread replies and waiting requests have filled the buffers of connections"),
   });
-  const memoryLimits = new MemoryLimits(shares.retainedBytes, new PacedBacklog(() => buffers.hasBacklog), meters);
+  const memoryLimits = new MemoryLimits(shares.retainedBytes, new PacedBacklog(() => buffers.hasBacklog), meters, memory.heapBytes);
   /** Components that can drop requests to free memory. Listeners are added when they open. */
   const shedders: { shed(): number }[] = [memoryLimits];
   const guard = new MemoryGuard({

@@ -45,3 +45,15 @@ test("long lists that do not fit in the memory budget together are read sequenti
   const ends = await Promise.all(Array.from({ length: 10 }, read));
   expect(ends[0]).toBeLessThan(0.75 * ends.at(-1)!);
 });
+
+test("a list ends with an error if it needs more than a third of the heap, or if the heap runs out", async () => {
+  const memoryLimits = new MemoryLimits(undefined, undefined, undefined, 18_000_000);
+  let onPause = (): unknown => undefined;
+  const scheduler = schedulerOn(async () => void onPause());
+  const store = new MemberStore(new LocalMember(), { maxTxnOps: 128, minLeaseTtlSeconds: 2, scheduler, memoryLimits });
+  for (let at = 0; at < 100; at++) await store.txn(txnOf([], [putOp(ascii(`k${at % 2}/${at}`), ascii("x".repeat(100_000)), "0")]));
+  const read = (prefix: string) => store.range(readOf(keysUnder(ascii(prefix)))).then(({ kvs }) => kvs.length, String);
+  expect([await read("k0"), await read("k")]).toEqual([50, expect.stringContaining("the limit is a third of the heap, 6000000 bytes")]);
+  onPause = () => memoryLimits.shed();
+  expect([await read("k0"), memoryLimits.shed()]).toEqual([expect.stringContaining("the heap is nearly full"), 0]);
+});

@@ -20,7 +20,7 @@ import { LEASE_TTL_SECONDS_MAX } from "../store/lease/lease-table.ts";
 import { BufferedKeys, SYNC_SCAN_MAX, LongRange } from "../store/mvcc/long-range.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import { checkRange, checkTxn, isReadOnly } from "../store/mvcc/transaction.ts";
-import { UNTHROTTLED } from "./chunk-throttle.ts";
+import { type ChunkThrottle, UNTHROTTLED } from "./chunk-throttle.ts";
 import type { ListRead, MemoryLimits } from "./memory-limits.ts";
 import { replyBytes, scheduleRead, BUDGET_BYTES } from "./scheduled-reads.ts";
 import { isKnownToBeLong, hasLazyList, listsOf, prepareAll } from "../store/long-result.ts";
@@ -63,6 +63,15 @@ export interface MemberTxnOptions extends MemberReadOptions {
   readonly session?: CommandSession | undefined;
   /** The previous values in the result are not sent to the client, so it needs no read permission for them. */
   readonly hidesPrevious?: boolean;
+}
+
+/** How the keys of a long list are loaded. */
+interface ListOptions {
+  readonly bytesMax: number;
+  readonly signal: AbortSignal | undefined;
+  readonly throttle?: ChunkThrottle | undefined;
+  /** See `MemoryLimits.sheddable`. */
+  readonly checkMemory?: ((bytes: number) => void) | undefined;
 }
 
 /** A page of at least so many keys counts as a list. */
@@ -201,14 +210,15 @@ export class MemberStore implements Store {
   }
 
   async #readInSlices(range: LongRange, bytesMax: number, signal: AbortSignal | undefined): Promise<RangeResult> {
-    try {
-      const { kvs, isCut } = await this.#keysOf(
+    const { memoryLimits } = this.#options;
+    const read = (checkMemory?: (bytes: number) => void) =>
+      this.#keysOf(
         range.prepare(() => 0),
         range.slices(),
-        bytesMax,
-        signal,
-        this.#options.memoryLimits?.throttleList(),
+        { bytesMax, signal, throttle: memoryLimits?.throttleList(), checkMemory },
       );
+    try {
+      const { kvs, isCut } = await (memoryLimits?.sheddable(read) ?? read());
       return { kvs, more: range.more || isCut, count: range.count };
     } finally {
       range.release();
@@ -220,7 +230,7 @@ export class MemberStore implements Store {
     const responses: OperationResult[] = [];
     for (const one of result.responses) {
       if (one.op === "range" && one.kept !== undefined) {
-        const { kvs, isCut } = await this.#keysOf(prepareAll([one.kept]), new BufferedKeys(one.kept).slices(), bytesMax, signal);
+        const { kvs, isCut } = await this.#keysOf(prepareAll([one.kept]), new BufferedKeys(one.kept).slices(), { bytesMax, signal });
         responses.push({ op: "range", kvs, more: one.more || isCut, count: one.count, revision: one.revision });
       } else responses.push(one);
     }
@@ -230,9 +240,7 @@ export class MemberStore implements Store {
   async #keysOf(
     preparing: Steps,
     slices: Iterable<readonly KeyValue[]>,
-    bytesMax: number,
-    signal: AbortSignal | undefined,
-    throttle = UNTHROTTLED,
+    { bytesMax, signal, throttle = UNTHROTTLED, checkMemory }: ListOptions,
   ): Promise<{ kvs: KeyValue[]; isCut: boolean }> {
     const pause = async (): Promise<void> => {
       await this.#options.scheduler.pause();
@@ -247,6 +255,7 @@ export class MemberStore implements Store {
       for (const kv of slice) if (budget.take(kv.key.length + kv.value.length)) kvs.push(kv);
       if (budget.isSpent) break;
       throttle.encoded((bytes += replyBytes([slice])));
+      checkMemory?.(bytes);
       await throttle.next(pause);
     }
     return { kvs, isCut: budget.isSpent };

@@ -1,9 +1,11 @@
 /** The budget and the semaphores that bound the heap usage of the APIs. All namespaces of a member share them. */
 import type { Bytes } from "../bytes/bytes.ts";
+import { QuorateError } from "../errors.ts";
 import type { Flow } from "../flow/fair-queue.ts";
 import { MemoryBudget } from "../flow/memory-budget.ts";
 import type { QueueMeters } from "../flow/queue-meter.ts";
 import { KeyedSemaphore, Semaphore } from "../flow/semaphore.ts";
+import { requestsFor } from "../recipes/retry.ts";
 import { type Backlog, type ChunkThrottle, throttleChunks } from "./chunk-throttle.ts";
 
 /** The default budget: enough for two listings of 200,000 keys. */
@@ -14,6 +16,19 @@ export const LIST_READS_MAX = 4;
 export const ENTRIES_PER_SLICE = 150;
 /** A dense request that takes longer is waiting for something else, such as space in a queue, and loses its permit. */
 const DENSE_PERMIT_MS = 2_000;
+
+/** A longer list fills the heap before a collection can lead to `shed`. */
+const LIST_HEAP_PART = 1 / 3;
+
+function errListAborted(why: string): QuorateError {
+  const error = new QuorateError(
+    "unavailable",
+    "timeout",
+    `the list does not fit into the member's memory: ${why}. Delete entries, or add memory`,
+  );
+  requestsFor.set(error, { sent: 1, max: 1 }); // the recipe must not read it again
+  return error;
+}
 
 /** One request's read of a long list. */
 export interface ListRead<T> {
@@ -28,6 +43,7 @@ export class MemoryLimits {
   /** For responses that hold data for every key: sorted ranges, v2 directory listings, and lists of leases or their keys. */
   readonly budget: MemoryBudget;
   readonly backlog: Backlog | undefined;
+  readonly #listBytesMax: number;
   readonly #chunkBytes: Semaphore;
   readonly #listBytes: Semaphore;
   readonly #listReads: KeyedSemaphore;
@@ -35,8 +51,12 @@ export class MemoryLimits {
   /** Abort functions of all sliced responses, with or without a reservation. */
   readonly #open = new Set<() => void>();
 
-  /** @param bytesMax applies separately to the budget, to chunks and to lists */
-  constructor(bytesMax = REPLY_MEMORY_BYTES, backlog?: Backlog, meters?: QueueMeters) {
+  /**
+   * @param bytesMax applies separately to the budget, to chunks and to lists. A single one may exceed it
+   * @param heapBytes size of the JavaScript heap, if it is known
+   */
+  constructor(bytesMax = REPLY_MEMORY_BYTES, backlog?: Backlog, meters?: QueueMeters, heapBytes = Infinity) {
+    this.#listBytesMax = Math.floor(heapBytes * LIST_HEAP_PART);
     this.budget = new MemoryBudget(bytesMax, undefined, meters?.response_memory);
     this.backlog = backlog;
     this.#chunkBytes = new Semaphore(bytesMax, meters?.response_chunks);
@@ -97,6 +117,24 @@ export class MemoryLimits {
   opened(abort: () => void): () => void {
     this.#open.add(abort);
     return () => void this.#open.delete(abort);
+  }
+
+  /**
+   * Runs work that builds a long list in memory, so that `shed` can end it.
+   * @param work calls `check` between its time slices, with the size of the list if it knows it
+   * @throws QuorateError timeout
+   */
+  async sheddable<T>(work: (check: (bytes?: number) => void) => Promise<T>): Promise<T> {
+    let isShed = false;
+    const closed = this.opened(() => (isShed = true));
+    try {
+      return await work((bytes = 0) => {
+        if (isShed) throw errListAborted("the heap is nearly full");
+        if (bytes > this.#listBytesMax) throw errListAborted(`the limit is a third of the heap, ${this.#listBytesMax} bytes`);
+      });
+    } finally {
+      closed();
+    }
   }
 
   /** Aborts all sliced responses, because the heap is nearly full. @returns their number */

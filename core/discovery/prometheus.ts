@@ -3,7 +3,8 @@
  * each user chooses which of them to keep. Source: prometheus.io/docs/prometheus/latest/http_sd
  */
 import { isRawNumber } from "../exact-json.ts";
-import { addFieldsInSteps } from "../json/dense-values.ts";
+import { addFieldsInSteps, hasCachedJson, stringify } from "../json/dense-values.ts";
+import { unparsed, withScalars } from "../json/shallow-json.ts";
 import type { PeerInfo } from "../replica/member.ts";
 import { labelEntries } from "../recipes/registry/instance-labels.ts";
 import type { Instance } from "../recipes/registry/services.ts";
@@ -38,8 +39,9 @@ function* labelsOf(service: string, instance: Instance): Steps<Record<string, st
   for (const [label, text] of labelEntries(instance)) labels[META + label] = text;
   // With a comma on both sides of each tag, a regular expression finds a whole one: .*,canary,.*
   if (tags.length > 0) labels[`${META}tags`] = `,${tags.join(",")},`;
-  yield* addFieldsInSteps(labels, meta, metaLabel); // an instance may have any number of these
-  return labels;
+  yield* addFieldsInSteps(labels, yield* withScalars(meta), metaLabel); // an instance may have any number of these
+  // The labels of all instances are in memory together.
+  return hasCachedJson(meta) ? (unparsed(stringify(labels)) as Record<string, string>) : labels;
 }
 
 /** @returns the name and value of the label for a field of `meta`; undefined if the field is not a scalar */

@@ -42,6 +42,11 @@ export function stringify(value: unknown): string {
   return `{${fields.map(([name, field]) => `${JSON.stringify(name)}:${cacheEntryOf(field)?.text ?? JSON.stringify(field)}`).join()}}`;
 }
 
+/** Makes an empty object or array stand for a JSON text. */
+export function cacheText(standIn: object, text: string): void {
+  cache.set(standIn, { names: [], text, isWritable: true });
+}
+
 /**
  * Caches the keys and JSON text of an array or object whose large children are already cached.
  * @param added an object's distinct keys, in insertion order

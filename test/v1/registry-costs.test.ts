@@ -121,3 +121,24 @@ test("a drain leaves an instance that has registered again meanwhile", () =>
     await enter(cluster, "services/a/i", { address: "restarted" });
     expect([(await drained).status, await picked(cluster, "services/a/pick")]).toEqual([204, "i"]);
   }));
+
+test.each([500, 20_000])("the %i routes in the meta of an instance are passed on without being parsed", (length) =>
+  V1Cluster.run(async (cluster) => {
+    const meta = { team: "a", routes: Array.from({ length: 2 }, () => Array.from({ length: length / 2 }, () => ({ route: 1 }))) };
+    for (const id of ["i", "j"]) await enter(cluster, `services/a/${id}`, { meta, status: "critical", tags: ["t", id] });
+    await cluster.sync();
+    const read = async (path: string): Promise<string> => (await cluster.request("GET", `/v1/${path}`)(0)).text();
+    using parse = vi.spyOn(JSON, "parse");
+    for (const path of ["services/a/pick?status=critical&tag=t", "services/a", "services"])
+      expect((await read(path)).includes(JSON.stringify(meta)), path).toBe(true);
+    expect(await read("services?format=prometheus")).toContain('"__meta_quorate_meta_team":"a"}');
+    expect(await read("incident")).toContain('"status":"critical"');
+    expect(parse.mock.calls.filter(([text]) => text.includes('"route"')).length).toBe(0);
+  }),
+);
+
+test("a service that Envoy names several times is listed once", () =>
+  V1Cluster.run(async (cluster) => {
+    const reply = await cluster.request("POST", "/v3/discovery:endpoints", { resource_names: ["a", "b", "a"] })(0);
+    expect(await reply.json()).toMatchObject({ resources: [{ cluster_name: "a" }, { cluster_name: "b" }] });
+  }));

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
 import { ascii } from "../../bytes/bytes.ts";
+import { parseExactly } from "../../exact-json.ts";
 import { keysUnder, oneKey, putOp, readOf, txnOf } from "../requests.ts";
 import { entryIn } from "./registry.ts";
 import { unsliced } from "../../flow/steps.ts";
@@ -14,7 +15,7 @@ import { v1Services } from "../../api/v1/framework/services.ts";
 
 const FIELDS = Array.from({ length: 20_000 }, (_, n) => `"k${n}": 1.0`).join();
 const SENT = `{"mark":0,${FIELDS},"7":"\\u0061","k1":2}`;
-const WRITTEN = JSON.stringify(JSON.parse(SENT));
+const WRITTEN = JSON.stringify(parseExactly(SENT));
 const PREFIX = ascii("/quorate/groups/g/");
 
 let member: LocalMember;
@@ -47,8 +48,8 @@ const put = (key: string, value: string) => member.propose({ kind: "txn", ...txn
 test("as the value of a transaction", async () => {
   await send("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":${SENT}}}]}`);
   expect(member.store.range(readOf(oneKey(ascii("a")))).kvs[0]?.value).toBe(WRITTEN);
-  const { text } = await send("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":{${FIELDS},"z":1e999}}}]}`);
-  expect(text).toContain("bad_field");
+  await send("POST", "/v1/txn", `{"success":[{"op":"put","key":"a","value":{"json":{${FIELDS},"z":1e999}}}]}`);
+  expect(member.store.range(readOf(oneKey(ascii("a")))).kvs[0]?.value.slice(-10)).toBe('"z":1e999}');
 });
 
 test("in place of an operation, it is rejected for its number of fields", async () => {
@@ -68,7 +69,7 @@ test.each([
 test("as the labels for Prometheus, and in the timeline", async () => {
   await put("/quorate/services/s/one", `{"address":"a","meta":{"a-b":1,${FIELDS},"a.b":2}}`);
   const { text } = await send("GET", "/v1/services?format=prometheus");
-  expect(text.includes('"passing","__meta_quorate_meta_a_b":"2","__meta_quorate_meta_k0":"1",')).toBe(true);
+  expect(text.includes('"passing","__meta_quorate_meta_a_b":"2","__meta_quorate_meta_k0":"1.0",')).toBe(true);
   expect(Object.keys((JSON.parse(text) as [{ labels: object }])[0].labels)).toHaveLength(20_004);
   await put("/quorate/services/s/one", `{"address":"a","status":"warning","meta":${SENT}}`);
   expect((await send("GET", "/v1/timeline?since=1")).text).toContain("reports one as warning");
@@ -78,7 +79,8 @@ test("a long value that is not an object is not an entry", async () => {
   const values = [`[${SENT}]`, `${SENT}}`, `\u000b${SENT}`, `{"data":${"[".repeat(500)}${SENT}${"]".repeat(500)}}`, ` {"data":${SENT}}`];
   for (const [at, value] of values.entries()) await put(PREFIX + at, value);
   const { kvs } = member.store.range(readOf(keysUnder(PREFIX)));
-  expect(unsliced(parsedKeys(kvs)).map((kv) => entryIn(PREFIX, kv))).toEqual(kvs.map((kv) => entryIn(PREFIX, kv)));
+  const entries = unsliced(parsedKeys(kvs)).map((kv) => entryIn(PREFIX, kv));
+  expect(entries.map((entry) => entry && JSON.stringify(entry.value) === `{"data":${WRITTEN}}`)).toEqual([...Array<undefined>(4), true]);
 });
 
 test("watchers of a registry share one parsed value", async () => {

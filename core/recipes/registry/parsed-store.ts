@@ -4,63 +4,53 @@
  * on as they were written. Entries of lists and events are shared among their readers (shared-entries.ts).
  */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
-import { utf8Decode } from "../../bytes/utf8.ts";
-import { NESTING_MAX } from "../../json-text.ts";
 import { overlay } from "../../overlay.ts";
 import type { Host, Store, WatchBatch } from "../client-port.ts";
 import type { EntryKey, Value } from "./registry.ts";
 import { type SharedKey, SharedKeys } from "./shared-entries.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import type { KeyValue, OperationResult } from "../../store/command.ts";
-import { syntaxErrorOf, shapeOf } from "../../json/dense-json.ts";
-import { type UserMembers, hasNumbersToKeep, parseUserJson } from "../../json/user-json.ts";
+import { ENTRY_MEMBERS, isBulky, pickKey, valueOf } from "./entry-values.ts";
+import { hasNumbersToKeep } from "../../json/user-json.ts";
 
 /** Any shorter value is parsed within a few milliseconds. */
 const LONG_BYTES = 32 * 1024;
 
-/** The members of an entry that hold JSON of the user. */
-export const ENTRY_MEMBERS: UserMembers = ["meta", "data"];
-
 /** Whether a key should go through `parsedKeys`. */
 export const needsParsing = ({ value }: KeyValue): boolean => value.length > LONG_BYTES || hasNumbersToKeep(value, ENTRY_MEMBERS);
 
+/** Whether `parsedKeys` changes a key. A reader that retains many should use it also for those that are only bulky. */
+export const gainsFromParsing = (kv: KeyValue): boolean => isBulky(kv) || needsParsing(kv);
+
 /** A parse in progress, which all of its readers advance. */
 interface Parsing {
+  readonly key: Bytes;
   readonly value: Bytes;
   readonly steps: Steps<Value | undefined>;
   done?: { readonly data: Value | undefined };
 }
 
-/** All watchers of a registry get the same value at about the same time. Only one is cached, since it takes twenty times its size. */
+/** All watchers of a registry get the same value at about the same time. */
 let last: Parsing | undefined;
 
 /** Returns the keys with the values parsed that need it. Such a value that is not an object is dropped. */
 export function* parsedKeys(kvs: readonly KeyValue[]): Steps<EntryKey[]> {
   const all: EntryKey[] = [...kvs];
-  for (const [at, kv] of kvs.entries()) if (needsParsing(kv)) all[at] = yield* parsedKey(kv);
+  for (const [at, kv] of kvs.entries()) if (gainsFromParsing(kv)) all[at] = yield* parsedKey(kv);
   return all;
 }
 
 /** One key that needs it, as `parsedKeys` returns it. */
 export function* parsedKey(kv: KeyValue): Steps<EntryKey> {
-  const { key, value, lease, version, createRevision, modRevision } = kv;
-  const parsing = last?.value === value ? last : (last = { value, steps: objectInSteps(value) });
+  const { key, value } = kv;
+  const parsing = last?.key === key && last.value === value ? last : (last = { key, value, steps: valueOf({ key, value }) });
   while (parsing.done === undefined) {
     const step = parsing.steps.next();
     if (step.done === true) parsing.done = { data: step.value };
     yield;
   }
   const { data } = parsing.done;
-  return { key, lease, version, createRevision, modRevision, ...(data === undefined ? { value: EMPTY } : { value, data }) };
-}
-
-/** Like `objectIn`. */
-function* objectInSteps(value: Bytes): Steps<Value | undefined> {
-  const text = utf8Decode(value);
-  if (!/^\s*\{/.test(text)) return undefined;
-  const { depth, long } = yield* shapeOf(text, NESTING_MAX);
-  if (depth > NESTING_MAX || (yield* syntaxErrorOf(text)) !== undefined) return undefined;
-  return (yield* parseUserJson(text, ENTRY_MEMBERS, long)) as Value;
+  return { ...pickKey(kv), ...(data === undefined ? { value: EMPTY } : { value, data }) };
 }
 
 /** Each store has a host of its own. */
@@ -82,7 +72,7 @@ function* parseLong(kvs: readonly SharedKey[]): Steps<void> {
 
 /** Replaces the keys with their shared objects. @param parses whether long values are parsed */
 async function sharedKeys(host: Host, kvs: readonly KeyValue[], parses: boolean): Promise<readonly EntryKey[]> {
-  if (kvs.length > SHARED_MAX) return parses && kvs.some(needsParsing) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
+  if (kvs.length > SHARED_MAX) return parses && kvs.some(gainsFromParsing) ? inSlices(host, Infinity, parsedKeys(kvs)) : kvs;
   const shared = sharedByHost.get(host) ?? new SharedKeys();
   sharedByHost.set(host, shared);
   const of = (kv: KeyValue): SharedKey => shared.of(kv);

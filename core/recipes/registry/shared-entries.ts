@@ -4,6 +4,8 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyValue, LeaseId } from "../../store/command.ts";
+import { unsliced } from "../../flow/steps.ts";
+import { isBulky, valueOf } from "./entry-values.ts";
 import { type Entry, type EntryKey, type Value, entryIn } from "./registry.ts";
 import { objectIn } from "../stored.ts";
 
@@ -44,7 +46,8 @@ export class SharedKey implements EntryKey {
   }
 
   get data(): Value | undefined {
-    return this.#data === null ? (this.#data = objectIn(this.value)) : this.#data;
+    if (this.#data === null) this.#data = isBulky(this) ? unsliced(valueOf(this)) : objectIn(this.value);
+    return this.#data;
   }
 
   get entry(): Entry | undefined {

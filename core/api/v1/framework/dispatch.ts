@@ -2,16 +2,7 @@
 import type * as z from "zod";
 import { EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
-import {
-  errBadField,
-  errBehind,
-  errInternal,
-  errMethodNotAllowed,
-  errNoLeader,
-  errNothingThere,
-  errRequestTooLarge,
-  isQuorateError,
-} from "../../../errors.ts";
+import { errBadField, errBehind, errInternal, errMethodNotAllowed, errNoLeader, errNothingThere, isQuorateError } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { ResolvedCaller } from "../../auth/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
@@ -25,7 +16,7 @@ import { FIELD_MESSAGES, badField } from "./field-messages.ts";
 import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
 import { alwaysNeedsLeader, isLeaderless, passesOnRenewal, withoutWaiting } from "./leaderless.ts";
 import { limitLists } from "./long-lists.ts";
-import { checkTxnsSize, limitFields } from "./long-txns.ts";
+import { checkTxnsSize, errBodyTooLarge, limitFields } from "./long-txns.ts";
 import { withMissingGrant } from "./missing-grant.ts";
 import { decodeBytes } from "./percent.ts";
 import { GUARD, GuardedStore } from "./guarded-store.ts";
@@ -156,7 +147,8 @@ export class Dispatcher {
     const entry = this.#find(request);
     if (entry === undefined) return this.#unmatched(request);
     const { operation } = entry;
-    if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined) throw errRequestTooLarge();
+    if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined)
+      throw errBodyTooLarge(this.#services.maxRequestBytes);
     const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
     if (isLong) request.keepOrder?.();
     const { caller, author, permissionsKey, member: resolved } = forwarded ?? (await resolveCaller(this.#services, request));
@@ -418,6 +410,7 @@ function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, 
     throw errBadField(name!, `${name}: is not a parameter of this request; the parameters are ${Object.keys(schema.shape).join(", ")}`);
   }
   const name = String(issue?.path[0]);
-  if (location === "query" && Array.isArray(fields[name])) throw errBadField(name, `${name}: must be given once`);
+  const isList = (schema.shape[name] as z.ZodType | undefined)?.meta()?.["type"] === "array";
+  if (location === "query" && Array.isArray(fields[name]) && !isList) throw errBadField(name, `${name}: must be given once`);
   throw badField(result.error, location);
 }

@@ -129,11 +129,15 @@ export const objectField = z
 export function objectOf<Out, In>(value: z.ZodType<Out, In>) {
   const additionalProperties = z.toJSONSchema(value, { io: "input", override: ({ jsonSchema }) => setNumberFormat(jsonSchema) });
   return objectField.meta({ type: "object", additionalProperties }).transform((sent, context) => {
-    const checked = Object.entries(sent).map(([name, one]) => {
+    const checked: (readonly [string, Out])[] = [];
+    for (const [name, one] of Object.entries(sent)) {
       const { data, error } = value.safeParse(one, FIELD_MESSAGES);
-      for (const { message, path } of error?.issues ?? []) context.addIssue({ code: "custom", message, path: [name, ...path] });
-      return [name, data as Out] as const;
-    });
+      checked.push([name, data as Out]);
+      if (error === undefined) continue;
+      // Only the first error is reported, and each takes long to create.
+      for (const { message, path } of error.issues) context.addIssue({ code: "custom", message, path: [name, ...path] });
+      break;
+    }
     return Object.fromEntries(checked);
   });
 }

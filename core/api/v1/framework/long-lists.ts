@@ -6,8 +6,8 @@ import { errBadField } from "../../../errors.ts";
 /** Maximum number of entries in a list or object of a request. Those within the client's own values, such as a message, do not count. */
 export const ENTRIES_MAX = 10_000;
 
-/** @param bytes size of the body's text @throws QuorateError badField */
-export function limitLists(schema: z.ZodType, json: unknown, bytes: number): void {
+/** @param bytes size of the body's text, if it is known @throws QuorateError badField */
+export function limitLists(schema: z.ZodType, json: unknown, bytes = Infinity): void {
   if (bytes > 2 * ENTRIES_MAX) limit(schema, json, []); // an entry takes at least two bytes
 }
 

@@ -21,7 +21,7 @@ import type { JobProblem } from "../jobs/job-problems.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";
-import { scheduleSteps } from "../../scheduled-steps.ts";
+import { scheduleList } from "../../scheduled-steps.ts";
 import { LeaderPermits } from "./leader-permits.ts";
 
 /** A background job that was denied permission. */
@@ -137,7 +137,7 @@ export function v1Services(deps: V1Deps): V1Services {
     leasePolicy: deps.leasePolicy,
     areRecordsFull: () => judgeRecords(member.store) === "full",
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
-    inTurns: (entries, steps) => scheduleSteps(scheduler, entries, steps),
+    inTurns: (entries, steps) => scheduleList(scheduler, deps.memoryLimits, entries, steps),
   };
   return { ...deps, host, leaderPermits };
 }

@@ -4,6 +4,7 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { ExpiredInstance } from "../../../recipes/registry/expired-service.ts";
+import { withoutUserJson } from "../../../recipes/registry/entry-values.ts";
 import { ANNOUNCED } from "../../../recipes/registry/services.ts";
 import { putOp, txnOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
@@ -53,7 +54,8 @@ export class ExpiryRecorder {
     const nowMs = Math.floor(this.#services.host.clockMs());
     const found = new Map<Bytes, ExpiredInstance[]>();
     for (const key of leases.flatMap((lease) => someKeysOf(store.lease(lease), LEASED_KEYS_MAX))) {
-      const kv = isInRange(key, SERVICES) ? readKey(store, key) : undefined;
+      const stored = isInRange(key, SERVICES) ? readKey(store, key) : undefined;
+      const kv = stored && withoutUserJson(stored);
       const instance = instanceAt(kv);
       if (kv === undefined || instance === undefined) continue;
       const isAnnounced = objectIn(kv.value)?.[ANNOUNCED] === true || store.lease(kv.lease)!.ttlSeconds >= ANNOUNCED_TTL_SECONDS;

@@ -3,6 +3,7 @@ import { unsliced } from "../../../flow/steps.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
 import { failuresPrefix, queueOfSegment } from "../../../recipes/push/target-keys.ts";
 import { STATE, itemIn, queueKey } from "../../../recipes/queues/queue-keys.ts";
+import { withoutUserJson } from "../../../recipes/registry/entry-values.ts";
 import { servicesIn } from "../../../recipes/registry/services.ts";
 import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import { hasKeys, scanKeys } from "../../read-keys.ts";
@@ -87,7 +88,7 @@ export function countCriticalServices(services: V1Services): Promise<number> {
     const names = new Set<string>();
     for await (const { kvs } of scanKeys(services, keysUnder(kindPrefix("services")), { limit: PAGE_KEYS })) {
       // Parsing every instance would dominate the run time.
-      for (const [name, instances] of unsliced(servicesIn(kvs.filter(({ value }) => value.includes("critical")))))
+      for (const [name, instances] of unsliced(servicesIn(kvs.filter(({ value }) => value.includes("critical")).map(withoutUserJson))))
         if (instances.some(({ status }) => status === "critical")) names.add(name);
     }
     return names.size;

@@ -2,12 +2,13 @@
 import { type Bytes, prefixEnd, successor } from "../../../bytes/bytes.ts";
 import { isQuorateError } from "../../../errors.ts";
 import { kindPrefix } from "../../../recipes/names.ts";
+import { withoutUserJson } from "../../../recipes/registry/entry-values.ts";
 import { entryIn, registryKey } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf, isUsable } from "../../../recipes/registry/services.ts";
-import { keysUnder, readOf } from "../../../recipes/requests.ts";
+import { keysUnder } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import { hasKeys, readKey, scanKeys } from "../../read-keys.ts";
+import { hasKeys, readKey, readPage, scanKeys } from "../../read-keys.ts";
 import type { V1Services } from "../framework/services.ts";
 import { EXPIRY_RECORDS, type ExpiryRecord, parseRecord, segmentOfRecord } from "./expiry-records.ts";
 import { cached } from "./failure-scans.ts";
@@ -45,9 +46,9 @@ export const segmentOfInstance = (key: Bytes): Bytes => key.slice(SERVICES.key.l
 /** The keys of one service. @param segment its name, as it is in keys */
 export const instancesUnder = (segment: Bytes): KeyRange => keysUnder(`${SERVICES.key}${segment}/` as Bytes);
 
-/** undefined unless a key under `SERVICES` is a valid instance. */
+/** undefined unless a key under `SERVICES` is a valid instance. It may lack its `meta`. */
 export function instanceAt(kv: KeyValue | undefined): Instance | undefined {
-  const entry = kv && entryIn(instancesUnder(segmentOfInstance(kv.key)).key, kv);
+  const entry = kv && entryIn(instancesUnder(segmentOfInstance(kv.key)).key, withoutUserJson(kv));
   return entry && instanceOf(entry);
 }
 
@@ -138,7 +139,7 @@ async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Byt
   const found = new Map<Bytes, Registered[]>();
   const isDecided = (segment: Bytes): boolean => found.get(segment)?.slice(-1).some(isUsable) === true;
   for (let rest = SERVICES; ; await scheduler.pause()) {
-    const { kvs, more } = member.store.range(readOf(rest, { limit: PAGE_KEYS, skipCount: true }));
+    const { kvs, more } = readPage(member.store, rest, { limit: PAGE_KEYS });
     for (const kv of kvs) {
       const segment = segmentOfInstance(kv.key);
       const instance = isDecided(segment) ? undefined : instanceAt(kv);

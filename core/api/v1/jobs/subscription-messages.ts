@@ -6,12 +6,15 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errCompacted } from "../../../errors.ts";
 import type { Steps } from "../../../flow/steps.ts";
+import { stringify } from "../../../json/dense-values.ts";
+import { unparsed } from "../../../json/shallow-json.ts";
 import { keyIn } from "../../../recipes/config/config.ts";
 import { FIRST } from "../../../recipes/locks/wait-queue.ts";
 import type { DeadLetterEvent, EventBytes, SubscriptionEvent } from "../../../recipes/push/subscription-events.ts";
 import { type Subscription, isReported, rangeOfSource } from "../../../recipes/push/subscription.ts";
 import { itemIn } from "../../../recipes/queues/queue-keys.ts";
 import { eventIn } from "../../../recipes/queues/topic.ts";
+import { parsedKeys } from "../../../recipes/registry/parsed-store.ts";
 import { entryIn } from "../../../recipes/registry/registry.ts";
 import { type Instance, instanceOf, statusesToPick } from "../../../recipes/registry/services.ts";
 import { readOf } from "../../../recipes/requests.ts";
@@ -82,8 +85,8 @@ export function resetAt(revision: number): PendingMessage {
 
 /** The JSON of a message. It leaves out the values if it would exceed `bytesMax`. */
 export function bodyOf(subscription: string, { revision, fields }: PendingMessage, bytesMax: number): Bytes {
-  const whole = utf8Encode(JSON.stringify({ ...fields(false), subscription, revision }));
-  return whole.length <= bytesMax ? whole : utf8Encode(JSON.stringify({ ...fields(true), subscription, revision, truncated: true }));
+  const whole = utf8Encode(stringify({ ...fields(false), subscription, revision }));
+  return whole.length <= bytesMax ? whole : utf8Encode(stringify({ ...fields(true), subscription, revision, truncated: true }));
 }
 
 /** Messages of a group are delivered in order: those of one key or dead letter, or all of another source. */
@@ -115,16 +118,20 @@ const DRAFTS: Readonly<Record<Subscription["source"]["kind"], (change: Change) =
   },
 
   *service({ name, range, events }) {
-    const instanceIn = (kv: KeyValue | null): Instance | undefined => {
-      const entry = kv === null ? undefined : entryIn(range.key, kv);
+    function* instanceIn(kv: KeyValue | null): Generator<undefined, Instance | undefined, void> {
+      if (kv === null) return undefined;
+      const steps = parsedKeys([kv]);
+      let step = steps.next();
+      for (; step.done !== true; step = steps.next()) yield undefined;
+      const entry = entryIn(range.key, step.value[0]!);
       return entry && instanceOf(entry);
-    };
+    }
     for (const event of events) {
-      const [was, now] = [instanceIn(previousOf(event)), instanceIn(event.type === "put" ? event.kv : null)];
+      const [was, now] = [yield* instanceIn(previousOf(event)), yield* instanceIn(event.type === "put" ? event.kv : null)];
       const fields = (isTruncated: boolean): Fields => ({
         type: isUp(now) ? "service.up" : "service.down",
         service: name,
-        instance: { ...(now ?? was)!, ...(isTruncated && { meta: {}, tags: [] }) },
+        instance: unparsed(stringify({ ...(now ?? was)!, ...(isTruncated && { meta: {}, tags: [] }) })) as Instance,
       });
       yield isUp(was) === isUp(now) ? undefined : { fields };
     }

@@ -1,6 +1,7 @@
 /** The groups of the v1 operations. Moving an operation to another group can change its permission check and its limits. */
 import { CONFIG_OPS_MAX } from "../../../recipes/config/limits.ts";
-import { ENTRY_MEMBERS, parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
+import { ENTRY_MEMBERS } from "../../../recipes/registry/entry-values.ts";
+import { parsedStore, sharedStore } from "../../../recipes/registry/parsed-store.ts";
 import type { OperationGroup } from "../framework/operation-group.ts";
 
 /** All groups, by their tag. */

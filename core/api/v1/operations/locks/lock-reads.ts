@@ -28,6 +28,7 @@ export const readParam = z
   .meta({
     type: "array",
     items: { type: "string" },
+    maxItems: KEYS_MAX,
     bytes: true,
     description: `A key to read once the lock is granted, percent-encoded. Repeat it for up to ${KEYS_MAX} keys. Not for event streams.`,
   });

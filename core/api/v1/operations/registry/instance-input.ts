@@ -10,6 +10,7 @@ import { checkService } from "../../../../recipes/registry/service-input.ts";
 import { STATUSES, WEIGHT_MAX } from "../../../../recipes/registry/services.ts";
 import { FIELD_MESSAGES, badField } from "../../framework/field-messages.ts";
 import { objectField, writtenDelayField, writtenDurationField } from "../../framework/fields.ts";
+import { limitLists } from "../../framework/long-lists.ts";
 
 const addressField = z.string().min(1).optional().describe("Host name or IP address at which callers reach it. Required without `url`.");
 
@@ -62,6 +63,7 @@ export const changeIn = z.strictObject(
 
 /** Returns an instance as it is stored. @throws QuorateError badField */
 export function admitInstance(sent: Value, prober: Prober | undefined): Value {
+  limitLists(instanceIn, sent);
   const parsed = instanceIn.safeParse(sent, FIELD_MESSAGES);
   if (!parsed.success) throw badField(parsed.error, "value");
   const value = checkService(parsed.data);

@@ -2,7 +2,7 @@
 import { errPermissionDenied, isReason } from "../../../../errors.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { tagOf } from "../../../../recipes/follow.ts";
-import { needsParsing, parsedKeys } from "../../../../recipes/registry/parsed-store.ts";
+import { gainsFromParsing, parsedKeys } from "../../../../recipes/registry/parsed-store.ts";
 import {
   type ServiceCatalogue,
   type ServiceFilter,
@@ -65,7 +65,7 @@ async function readParts(call: Call, parts: readonly KeyRange[], filter: Service
   const { context, services } = call;
   const { revision } = services.member.store;
   const stored = await keysIn(call, parts);
-  const kvs = stored.some(needsParsing) ? await inSlices(context.host, Infinity, parsedKeys(stored)) : stored;
+  const kvs = stored.some(gainsFromParsing) ? await inSlices(context.host, Infinity, parsedKeys(stored)) : stored;
   const all = await inSlices(context.host, kvs.length, servicesIn(kvs));
   const found = new Map([...all].map(([name, instances]) => [name, instances.filter((one) => matchesFilter(filter, one))]));
   // Other roles can show other services with the same count and newest revision.

@@ -107,7 +107,8 @@ const endpoints = operation("POST", "/v3/discovery:endpoints", () => ({
   },
   handle: async (call) => {
     const { body, context } = call;
-    const { resource_names: names = [], type_url: type = "" } = body;
+    const { resource_names: requested, type_url: type = "" } = body;
+    const names = [...new Set(requested)];
     if (type !== "" && type !== ENDPOINTS_TYPE) throw errBadField("type_url", `type_url: only ${ENDPOINTS_TYPE} is served here`);
     const toJson = async ({ services, etag }: ServiceCatalogue): Promise<Listing> => {
       const resources = await inSlices(context.host, instanceCount(services), loadAssignments(services, names));
