@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: measures Quorate and its installed peers in turn, and prints one table at the end. `npm run bench -- put watch` runs
  * only these workloads. `--rounds N` and `--seconds N` set the run length, and `--json FILE` also writes the rows to a file. `--case TEXT`
- * selects cases of `fleet`, `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
+ * selects cases of `fleet`, `breadth`, `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
@@ -18,6 +18,7 @@ import { postgresVersion } from "./postgres.ts";
 import { redisVersion } from "./redis.ts";
 import { table, type NamedRow, type Progress, type Row, type Run } from "./row.ts";
 import { busyApp } from "./workloads/app.ts";
+import { breadth } from "./workloads/breadth.ts";
 import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
@@ -87,6 +88,11 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     () => process.platform === "linux",
     "processor time is read from /proc, so the fleet is skipped",
     () => fleet(runOptions),
+  ),
+  breadth: ifPresent(
+    () => process.platform === "linux",
+    "processor time is read from /proc, so the cost of each feature is skipped",
+    () => breadth(runOptions),
   ),
   gateway: ifPresent(
     () => process.platform === "linux",

@@ -13,6 +13,8 @@ export interface Contender {
   readonly name: "quorate" | "etcd" | "earlier";
   /** Whose API it has. */
   readonly api: "quorate" | "etcd";
+  /** Returns the path of its `quorate` command. */
+  readonly command?: () => string;
   /** @param at a stopped server of this contender, whose port and data the new one gets */
   start(at?: ServerPlace, options?: { readonly flags?: readonly string[]; readonly waitReady?: boolean }): Promise<ServerProcess>;
   /** Starts three members. */
@@ -23,6 +25,7 @@ export interface Contender {
 const quorate: Contender = {
   name: "quorate",
   api: "quorate",
+  command: builtCommand,
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: builtCommand() }),
   startCluster: (options) => Cluster.start({ ...options, size: 3, defaultTiming: true, script: builtCommand }),
 };
@@ -57,6 +60,7 @@ function placeOf(at: ServerPlace | undefined): { port?: number; dataDir?: string
 const earlier = (clone: string): Contender => ({
   name: "earlier",
   api: "quorate",
+  command: () => commandIn(clone),
   start: (at, options) => startQuorate({ ...placeOf(at), ...options, script: commandIn(clone) }),
   startCluster: (options) => Cluster.start({ ...options, size: 3, defaultTiming: true, script: () => commandIn(clone) }),
 });

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { SMALLER } from "./breadth/table.ts";
 import { HEADLINES, headlineBars } from "./headlines.ts";
 import { completed, withFigures } from "./performance-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
@@ -75,6 +76,17 @@ test("the gateway's table has a line for each proxy, with whole numbers and the 
   const page = withFigures(pageOf("gateway"), runOf(count("failed", 2, 0), count("% at 1", 5, 1), count("% at 2", 95, 99)));
   expect(page).toContain("| Case | Proxy | Failed | Shares, % |\n");
   expect(page).toContain("| One hangs | Quorate | 2 | 5, 95 |\n|  | HAProxy | 0 | 1, 99 |\n");
+});
+
+test("the table of features has a line for each operation, with both sizes in a cell", () => {
+  const cost = (operation: string, measure: string, small: number, large: number): NamedRow => ({
+    ...of(`${operation}; 1 → 10 queues`, measure, large, { [SMALLER]: small }),
+    name: "breadth",
+  });
+  const rows = [cost("list", "server ms", 0.5, 1200), cost("list", "requests", 1, 1), cost("get", "÷ put", 2, 2.5)];
+  expect(withFigures(pageOf("breadth"), runOf(...rows))).toContain(
+    "| 1 → 10 queues | `list` | 0.500 → 1,200 | – | – | 1 | – |  |\n|  | `get` | – | – | – | – | – | ÷ put: 2 → 2.50 |\n",
+  );
 });
 
 const appRun = runOf(

@@ -7,6 +7,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../scripts/script-arguments.ts";
+import { breadthTable } from "./breadth/table.ts";
 import { comparisonTable } from "./comparison.ts";
 import { gatewayTable } from "./gateway/table.ts";
 import { HEADLINES, README_HEADLINES, headlineBars, headlineTable } from "./headlines.ts";
@@ -53,6 +54,7 @@ function tableOf(contents: string, run: Run): string {
   if (contents === "headlines") return headlineTable(README_HEADLINES, run);
   if (contents === "setup") return setupTable(run);
   const rows = contents.split(" ").flatMap((name) => rowsOf(run, name));
+  if (contents === "breadth") return breadthTable(rows);
   return contents === "gateway" ? gatewayTable(rows) : comparisonTable(rows);
 }
 
