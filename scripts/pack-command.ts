@@ -2,8 +2,8 @@
  * Bundles the `quorate` command into `dist/quorate`. Run by `npm run build`. It then loads a few tree-shaken files instead of hundreds: a
  * put takes a third of the CPU time, and a member a fifth less memory.
  *
- * Code that many commands share is split into dozens of files, and keeps what any of them needs. So `get`, `put` and `del` also get a bundle
- * of their own, and `main.js` chooses one.
+ * Code that many commands share is split into dozens of files, and keeps what any of them needs. So `get`, `put` and `del` also get a
+ * bundle of their own, and `main.js` chooses one.
  *
  * Node's modules are loaded with `getBuiltinModule`, because an import evaluates every export and some of them load further modules. For
  * example, `node:http` loads `fetch`.
@@ -50,7 +50,7 @@ function licencesOf(inputs: readonly string[]): string {
     .join(`\n\n${"-".repeat(80)}\n\n`);
 }
 
-/** Imports the short commands statically, which saves their files, and leaves out the others: `bundleFor` ensures that nothing loads them. */
+/** Imports the short commands statically, which saves their files, and leaves out the others: `bundleFor` never chooses it for them. */
 const onlyShortCommands: Plugin = {
   name: "only-short-commands",
   setup({ onLoad, onResolve }) {

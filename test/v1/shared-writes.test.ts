@@ -136,8 +136,9 @@ describe("concurrent decisions about different subjects", () => {
   test("are not affected by a lost guard, an invalid amount or a malformed subject", () =>
     V1Cluster.run(
       async (cluster) => {
-        const invalid = await deliverAll([take(cluster, 0, {}, "&n=4"), take(cluster, 1), take(cluster, 2)]);
-        expect(invalid).toMatchObject([{ status: 400, body: { outcome: "none" } }, { status: 200 }, { status: 200 }]);
+        // The first take is decided alone, so the invalid one leads the group.
+        const invalid = await deliverAll([take(cluster, 9), take(cluster, 0, {}, "&n=4"), take(cluster, 1), take(cluster, 2)]);
+        expect(invalid).toMatchObject([{ status: 200 }, { status: 400, body: { outcome: "none" } }, { status: 200 }, { status: 200 }]);
         await cluster.request("PUT", "/v1/kv//quorate/limits/api/user3", "text")(0);
         const others = [take(cluster, 1), take(cluster, 3), take(cluster, 4, { "quorate-guard": "gone@1" }), take(cluster, 5)];
         expect(outcomes(await deliverAll(others))).toEqual([1, 409, 409, 2]);

@@ -214,12 +214,13 @@ async function decideFrom(
   const verdicts = Array<Verdict>(demands.length);
   const changes: Change[] = [];
   const compare: Compare[] = [];
-  for (const [index, [key, positions]] of [...keys.subjects].entries()) {
-    const [kv] = foundAt(seen, index);
+  let index = 0;
+  for (const [key, positions] of keys.subjects) {
+    const [kv] = foundAt(seen, index++);
     const expiresEarly = kv !== undefined && isShorterLease(kv.lease, needed);
     const own = positions.map((at) => demands[at]!);
     const { next, verdicts: decided } = decideEach(rate, arrivalIn(kv), now, own, expiresEarly);
-    for (const [nth, at] of positions.entries()) verdicts[at] = decided[nth]!;
+    positions.forEach((at, nth) => (verdicts[at] = decided[nth]!));
     if (next !== null) changes.push({ key, next });
     compare.push(modifiedAt(key, kv?.modRevision ?? 0));
   }

@@ -44,6 +44,8 @@ export class LimitTakes {
   readonly #gathering = new Map<string, Group>();
   /** The newest group of each key that is being decided. */
   readonly #inFlight = new Map<string, readonly Batch[]>();
+  /** How many batches are being decided, by their `permissions`. */
+  readonly #deciding = new Map<string | undefined, number>();
 
   /** @param hasOthers see `SharedWrites` */
   constructor(scheduler: Scheduler, hasOthers: () => boolean) {
@@ -62,12 +64,21 @@ export class LimitTakes {
 
   async #decide(name: string, batch: Batch): Promise<void> {
     const { item, resolve } = batch[0]!;
-    const { subject, n, reserve, rate, idempotencyKey, mayOverride, isAlone, author } = item.terms;
+    const { subject, n, reserve, rate, idempotencyKey, mayOverride, isAlone, author, permissions } = item.terms;
     if (idempotencyKey !== undefined) {
       const rule = rate && { limit: rate.limit, per: withUnit(rate.perMs), burst: rate.burst };
       return resolve(await takeOne(item.context, name, subject, { n, reserve, rule, idempotencyKey }, { mayOverride }));
     }
-    if (isAlone === true || author === undefined || !(await this.#join(name, batch))) await decideAll(name, batch);
+    const others = this.#deciding.get(permissions) ?? 0;
+    this.#deciding.set(permissions, others + 1);
+    try {
+      // A caller with one take at a time does not pay for a group.
+      if (others === 0 || isAlone === true || author === undefined || !(await this.#join(name, batch))) await decideAll(name, batch);
+    } finally {
+      const left = this.#deciding.get(permissions)! - 1;
+      if (left === 0) this.#deciding.delete(permissions);
+      else this.#deciding.set(permissions, left);
+    }
   }
 
   /** Adds a batch to a group. @returns its `isDecided` */
@@ -119,8 +130,8 @@ async function decideAll(name: string, takes: Batch, isGroup = false): Promise<b
     return recordsOf(takes, (at) => noteOf(verdicts[at]!));
   };
   const demands = takes.map(({ item }) => item.terms);
-  const policy = { mayOverride: terms.mayOverride, competeUntil: isGroup ? -Infinity : Infinity };
-  const { verdicts, revision } = await takeAll(context, name, { ...policy, rate: terms.rate, demands, records });
+  const [{ rate, mayOverride }, competeUntil] = [terms, isGroup ? -Infinity : Infinity];
+  const { verdicts, revision } = await takeAll(context, name, { rate, demands, records, mayOverride, competeUntil });
   if (verdicts.some((verdict) => !(verdict instanceof QuorateError) && verdict.contended)) return false;
   for (const [at, { resolve, reject }] of takes.entries()) {
     const verdict = verdicts[at]!;
