@@ -82,7 +82,7 @@ test("only the pages of allowed origins can read the error", async () => {
 });
 
 test.each(["NAMESPACES", "DIRECTORY"])("a missing binding %s is named", async (name) => {
-  const { fetch } = deploy({ [name]: undefined }, sqliteStorage());
+  const { fetch } = deploy({ [name]: undefined, OPEN: "true" }, sqliteStorage());
   await expect(current.connect({ url: URL, fetch }).kv.put("a", "b")).rejects.toThrow(`${name} is not a Durable Object binding`);
 });
 
