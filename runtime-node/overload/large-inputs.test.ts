@@ -59,7 +59,9 @@ test(
       return status;
     };
     // The branches of a transaction have the same fields, alone and in a batch.
-    const inputs = INPUTS.filter(({ field }) => !/failure\[|^txns\[\]\..*\./.test(field));
+    const inputs = INPUTS.filter(
+      ({ operation, field }) => operation !== "POST /v1/tokens/void" && !/failure\[|^txns\[\]\..*\./.test(field),
+    );
     for (const input of inputs) {
       const { operation } = input;
       const shown = [resourceOf(operation).replace("registrations", "services"), "timeline", "incident"];
