@@ -88,11 +88,11 @@ async function renewCertificate(name: Name): Promise<void> {
   await untilTrue(isServed, { what: () => `${name} serves its new certificate` });
 }
 
-/** The jobs were last synced with a token of Alice, so the command refuses. Her replaced token is still in its overlap. */
+/** The jobs were last synced with a token of Alice, so the command refuses. With `--force`, they stop until the next sync. */
 async function removeAdministrator(shop: Shop): Promise<void> {
   assert.match((await store.tryCli("user", "delete", "alice")).stderr, /shop.*sync/s);
+  assert.match(await store.cli("user", "delete", "alice", "--force"), /shop.*sync/s);
   await shop.sync();
-  await store.cli("user", "delete", "alice", "--force");
 }
 
 /** Detaches links of a member until the app has made progress without it. */

@@ -175,7 +175,10 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       tested(SCHEDULE, "is sent once, even if responses are lost"),
     ],
     "A run is not sent before its time by the store's clock.": [tested(SCHEDULE, "is sent once, at its time, however many members check")],
-    "A late run does not shift the later runs of an interval.": [tested(SCHEDULE, "is not shifted by late checks")],
+    "A late run or a pause does not shift the later runs of an interval.": [
+      tested(SCHEDULE, "is not shifted by late checks"),
+      tested("test/client/queues/schedules.test.ts", "an interval keeps its times across a pause"),
+    ],
     "Saving the same schedule again does not restart its interval.": ["schedule-keeps-interval"],
   },
   "topics.md": {
