@@ -183,7 +183,7 @@ describe("an error after the commit", () => {
 });
 
 test("a failed commit that nobody awaits, and that acknowledges no message, is an unhandled rejection", async () => {
-  const program = `import { connect } from "./client/all.ts"; connect("http://127.0.0.1:${await freePort()}", { retry: { attempts: 1 } }).txn().put("k", "v").commit();`;
+  const program = `import { connect } from "./client/all.ts"; connect({ url: "http://127.0.0.1:${await freePort()}", retry: { attempts: 1 } }).txn().put("k", "v").commit();`;
   const { status, stderr } = spawnSync(process.execPath, ["--input-type=module", "-e", program], { cwd: PROJECT_ROOT, encoding: "utf8" });
   expect({ status, stderr }).toEqual({ status: 1, stderr: expect.stringContaining("unreachable") });
 });
