@@ -52,3 +52,19 @@ test.each([undefined, impatient(60_000)])("a reference reaches the properties of
   const schema = { properties: { port: { type: "integer" }, fallback: { $ref: "#" } } };
   expect(await withSchemaCheck(host, (check) => check(schema, "fallback", { port: "80" }))).toContain("integer");
 });
+
+test("the properties of other keys are neither indexed nor copied to the thread", async () => {
+  const schema = {
+    properties: { port: { $ref: "#/$defs/port" }, other: {} },
+    additionalProperties: false,
+    $defs: { port: { enum: [80] } },
+  };
+  const copied: string[] = [];
+  const host: SchemaHost = {
+    ...impatient(60_000),
+    validateOffThread: (validation) => (copied.push(JSON.stringify(validation)), validateOffThread(validation, 60_000)),
+  };
+  const problems = await withSchemaCheck(host, (check) => [check(schema, "port", 81), check(schema, "prot", 80)]);
+  expect(problems).toEqual(["must be one of [80]", expect.stringContaining("use one of port, other")]);
+  expect(copied.map((text) => text.includes("other"))).toEqual([false, false]);
+});

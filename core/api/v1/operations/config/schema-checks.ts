@@ -15,12 +15,13 @@ const OFF_THREAD_MS = 500;
 const OFF_THREAD_MS_PER_VALUE = 2;
 /** In draft 2020-12, `format` is an annotation. */
 const OPTIONS: ValidationOptions = { defaultDraft: "2020-12", formatAssertions: false, retrievalURI: SCHEMA_URI };
+const REFERENCE_OUTSIDE_DEFINITIONS = /"\$\w*[rR]ef":(?!"#\/(\$defs|definitions)\/)/;
 /** Names of settings that an error lists. */
 const LISTED_MAX = 20;
 
 /** The arguments of the validator. */
 export interface Validation {
-  /** The whole schema, which references lead to. */
+  /** All of the schema that references can lead to. */
   readonly schema: SchemaObject;
   readonly options: ValidationOptions;
   /** The part of `schema` that a key is checked against. It gets only the property of that key, because the validator visits all. */
@@ -75,7 +76,7 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
       if (unchecked.length === 0 || isRefused) return;
       const validation = validationOf(schema, unchecked);
       const record = (found: readonly Verdict[]): void =>
-        found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict && problemOf(verdict, validation.schema)));
+        found.forEach((verdict, at) => known.set(unchecked[at]![0], verdict && problemOf(verdict, schema as SchemaObject)));
       try {
         record(run(() => validate(validation)));
       } catch (error) {
@@ -103,7 +104,12 @@ export async function withSchemaCheck<T>(host: SchemaHost | undefined, work: (ch
 
 /** Prepares the check of values against a stored schema, which need not be valid if a release before 0.11 has stored it. */
 function validationOf(stored: unknown, values: readonly (readonly [key: string, value: unknown])[]): Validation {
-  const schema = withoutDialects(stored as SchemaObject);
+  const schema = withoutDialects(
+    forKeys(
+      stored as SchemaObject,
+      values.map(([key]) => key),
+    ),
+  );
   // Keys are checked one at a time, so `required` does not apply.
   const rules = Object.entries(schema).filter(([keyword]) => keyword === "type" || (keyword !== "properties" && KEY_RULES.test(keyword)));
   const entry = Object.fromEntries(rules);
@@ -114,6 +120,14 @@ function validationOf(stored: unknown, values: readonly (readonly [key: string, 
     properties: Object.hasOwn(all, key) ? { [key]: all[key] } : {},
   }));
   return { schema, options: OPTIONS, entry, checks };
+}
+
+/** Leaves out the properties of other keys, which the validator would index, unless a reference may lead to them. */
+function forKeys(schema: SchemaObject, keys: readonly string[]): SchemaObject {
+  const all = schema["properties"];
+  if (!isObject(all)) return schema;
+  const part = { ...schema, properties: Object.fromEntries(keys.filter((key) => Object.hasOwn(all, key)).map((key) => [key, all[key]])) };
+  return REFERENCE_OUTSIDE_DEFINITIONS.test(JSON.stringify(part)) ? schema : part;
 }
 
 /** Every schema is read as draft 2020-12, whichever it declares. @returns a copy, which may share its subschemas */
