@@ -2,11 +2,17 @@
  * Expands the aliases and merge keys (`<<`) of a YAML document. The library does so only when it converts nodes to plain values, which have
  * neither line numbers nor the spelling of numbers.
  */
-import { type Document, type Node, Pair, YAMLMap, YAMLSeq, isAlias, isMap, isNode, isPair, isScalar, isSeq } from "yaml";
+import { type Document, type Node, Pair, Schema, type Tags, YAMLMap, YAMLSeq, isAlias, isMap, isNode, isPair, isScalar, isSeq } from "yaml";
 
 /** The text that all aliases of a file stand for. Nested aliases would let a short file expand without bound. */
 const ADDED_MIB_MAX = 16;
 const TOO_MANY = `its aliases expand to too many values: they may stand for at most ${ADDED_MIB_MAX} MiB of text`;
+
+const ORDERED_MAP = "tag:yaml.org,2002:omap";
+const PAIRS = new Schema({ resolveKnownTags: true }).knownTags["tag:yaml.org,2002:pairs"]!;
+
+/** Options of the parser that leave repeated names to `expandAliases`. The library compares each name with every other. */
+export const UNCHECKED_NAMES = { uniqueKeys: false, customTags: (tags: Tags): Tags => [{ ...PAIRS, tag: ORDERED_MAP }, ...tags] };
 
 /** Creates the error for a problem at an offset in the text. */
 type Refuse = (offset: number, why: string) => Error;
@@ -43,6 +49,7 @@ export function expandAliases(documents: readonly Document[], refuse: Refuse): u
     return anchor.node;
   };
   const expandItems = (node: unknown): unknown => {
+    if (isSeq(node) && node.tag === ORDERED_MAP) refuseRepeatedNames(node.items.filter(isPair), refuse);
     if (isSeq(node)) return Object.assign(new YAMLSeq(), { range: node.range, items: node.items.map((item) => expand(item)) });
     // The items of !!omap and !!pairs are bare pairs.
     const items = isPair(node) ? [node] : isMap(node) ? node.items : undefined;
@@ -57,7 +64,7 @@ export function expandAliases(documents: readonly Document[], refuse: Refuse): u
   });
 }
 
-/** Replaces the library's option `uniqueKeys`, which compares each name with every other. */
+/** See `UNCHECKED_NAMES`. */
 function refuseRepeatedNames(pairs: readonly Pair[], refuse: Refuse): void {
   const names = new Set<unknown>();
   for (const pair of pairs) {

@@ -1,6 +1,6 @@
 /** YAML, plain JSON and `.env` files: the resulting keys, and ambiguous input that is refused. */
 import { gzipSync } from "node:zlib";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { InputFile } from "./input-file.ts";
 import { type Format, readSource } from "./read-source.ts";
 
@@ -103,6 +103,7 @@ describe("a file of names and values", () => {
     ["A=1\n\nA=2", 'it, line 3: the key "A" is already in line 1'],
     ['{"a": 1,\n"a": 2}', 'it, line 2: the name "a" occurs twice'],
     ["a: [{b: 1,\n  b: 2}]", 'it, line 2: the name "b" occurs twice'],
+    ["a: !!omap [b: 1,\n  b: 2]", 'it, line 2: the name "b" occurs twice'],
     ["a: 1\nb: [+4930123456]", "it, line 2: this number would not keep its text"],
     ['{"a": "\\ud800"}', "it, line 1: it has a lone surrogate"],
     ["a: &x 1\n---\nb: *x", "it, line 3: there is no &x"],
@@ -179,6 +180,17 @@ describe.each([{}, { format: "yaml" as const }])("JSON with comments, with the o
   ])("is refused if it has another mistake: %j", async (text, message) => {
     await expect(read(text, options)).rejects.toThrow(message);
   });
+});
+
+test.each(["", "%YAML 1.1\n---\n"])("the names of an ordered map are not compared with each other, after %j", async (directive) => {
+  const items = Array.from({ length: 100 }, (_, n) => ({ [`name${n}`]: n }));
+  const includes = vi.spyOn(Array.prototype, "includes");
+  const keys = await read(`${directive}a: !!omap ${JSON.stringify(items)}`, { format: "yaml" }).finally(() => {
+    const searches = includes.mock.calls.filter(([name]) => name === "name99").length;
+    includes.mockRestore();
+    expect(searches).toBe(0);
+  });
+  expect(keys).toEqual({ a: JSON.stringify(items) });
 });
 
 test("slashes in YAML stay text", async () => {

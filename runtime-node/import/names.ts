@@ -12,7 +12,7 @@ import { isWellFormed } from "../../core/values/text.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import { lookAlikeIn } from "../config/look-alikes.ts";
 import { adviceAt, problemIn } from "../config/yaml-advice.ts";
-import { expandAliases } from "../config/yaml-aliases.ts";
+import { UNCHECKED_NAMES, expandAliases } from "../config/yaml-aliases.ts";
 import type { InputFile } from "./input-file.ts";
 import { parseCommentedJson } from "./json-comments.ts";
 import { AS_STORED, pairIn } from "./printed-config.ts";
@@ -81,7 +81,7 @@ export function readYaml(file: InputFile, separator: string, { keepsTypes = fals
   const lines = new LineCounter();
   const found = new Found(file);
   const lineOf = (node: unknown): number => lines.linePos((node as Node | null)?.range?.[0] ?? 0).line;
-  const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, uniqueKeys: false });
+  const documents = parseAllDocuments(text, { lineCounter: lines, prettyErrors: false, ...UNCHECKED_NAMES });
   for (const document of documents as Document[]) {
     const isFurtherProfile = keepsTypes && document !== documents[0] && isMap(document.contents);
     if (isFurtherProfile) throw found.refuse(lineOf(document.contents), "a configuration is one document: split the file at ---");
