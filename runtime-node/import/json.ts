@@ -2,6 +2,7 @@
  * Reads keys and values as JSON: one per line from `quorate export`, or a document with many from `etcdctl get -w json`, `consul kv export`
  * and the v2 API of etcd. Lines are read one by one; a document with several lines is loaded into memory.
  */
+import type { Bytes } from "../../core/bytes/bytes.ts";
 import { CommandError, EXIT } from "../cli/exit-codes.ts";
 import type { InputFile } from "./input-file.ts";
 import { isTree, nodesIn } from "./v2-tree.ts";
@@ -18,6 +19,8 @@ interface Written {
   readonly lease?: unknown;
   /** Time to live of the lease, in seconds. */
   readonly ttl?: unknown;
+  /** Only `quorate export` writes it. */
+  readonly contentType?: unknown;
 }
 
 type Entries = Generator<Pair | LeftOut, void, void>;
@@ -72,8 +75,18 @@ function* entriesIn(text: string, location: string): Entries {
     for (const [at, one] of found.entries()) yield* entryOf(one, `${location}, entry ${at + 1}`, keyEncoding);
   } else if (isTree(found)) yield* nodesIn(found.node, location);
   else if (Array.isArray(kvs)) {
+    checkListing(kvs, location);
     for (const [at, one] of kvs.entries()) yield* entryOf(one, `${location}, entry ${at + 1}`, "base64");
   } else if (!isEmptyRange(found)) yield* entryOf(found, location, "base64");
+}
+
+/** @throws CommandError for a list that has the form of `etcdctl get -w json`, but would import other values than the store has */
+function checkListing(kvs: readonly unknown[], location: string): void {
+  const anyHas = (name: string): boolean => kvs.some((one) => (one as Record<string, unknown> | null)?.[name] !== undefined);
+  const refusal = (why: string): CommandError => new CommandError(`${location} ${why}. Copy the keys with quorate export`, EXIT.input);
+  if (anyHas("modRevision")) throw refusal("is a list of the v1 API, whose keys and values are not base64");
+  // An empty value is omitted too, so a list of only such values cannot be told from this.
+  if (kvs.length > 0 && !anyHas("value")) throw refusal("has keys but no values, like the output of get --keys-only");
 }
 
 /**
@@ -118,11 +131,17 @@ function parse(text: string, location: string): unknown {
 
 function* entryOf(one: unknown, location: string, keyEncoding: "utf8" | "base64"): Entries {
   const { Key, Value, Flags = 0 } = (one ?? {}) as { readonly [name in "Key" | "Value" | "Flags"]?: unknown };
-  const { key = Key, value = Value, flags = Flags, lease = 0, ttl } = (one ?? {}) as Written;
+  const { key = Key, value = Value, flags = Flags, lease = 0, ttl, contentType } = (one ?? {}) as Written;
   if (typeof key !== "string" || key === "") throw new CommandError(`${location} has no key`, EXIT.input);
   if (keyEncoding === "base64" && !isBase64(key)) throw new CommandError(`${location}: the key is not valid base64`, EXIT.input);
   if (!isBase64(value ?? "")) throw new CommandError(`${location}: the value is not valid base64`, EXIT.input);
-  const pair = { key: keyEncoding === "base64" ? key : Buffer.from(key).toString("base64"), value: (value ?? "") as string };
+  if (contentType !== undefined && !isContentType(contentType))
+    throw new CommandError(`${location}: the content type must have 1 to 200 printable ASCII characters`, EXIT.input);
+  const pair = {
+    key: keyEncoding === "base64" ? key : Buffer.from(key).toString("base64"),
+    value: (value ?? "") as string,
+    ...(contentType !== undefined && { contentType }),
+  };
   if (typeof lease === "string" && ttl !== undefined) {
     const ttlSeconds = Number(ttl);
     if (!/^[1-9][0-9]*$/.test(lease) || !Number.isSafeInteger(ttlSeconds) || ttlSeconds < 1)
@@ -134,5 +153,7 @@ function* entryOf(one: unknown, location: string, keyEncoding: "utf8" | "base64"
   }
   if (Number(flags) !== 0) yield { leftOut: "flags of keys", of: pair.key };
 }
+
+const isContentType = (text: unknown): text is Bytes => typeof text === "string" && /^[ -~]{1,200}$/.test(text);
 
 const isBase64 = (text: unknown): boolean => typeof text === "string" && text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text);

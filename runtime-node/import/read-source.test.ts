@@ -40,6 +40,7 @@ describe("readSource()", () => {
     ["what consul kv export prints, below an empty line", `\n${consul}`, ["grün/1=hi", "empty=", "flags of keys"]],
     ["a document whose first line has its first entry", '[{"key":"a","value":"MQ=="},\n{"key":"b","value":""}]', ["a=1", "b="]],
     ["lines of quorate export in an array", '[{"key":"YQ==","value":"MQ=="},{"key":"YWJj","value":""}]', ["a=1", "abc="]],
+    ["a listing in which one value is empty", '{"kvs":[{"key":"YQ=="},{"key":"Yg==","value":"MQ=="}]}', ["a=", "b=1"]],
     ["nothing", "", []],
     ["white space", "\r\n \n", []],
   ])("accepts %s with any line ends, and compressed", async (_, text, expected) => {
@@ -62,6 +63,9 @@ describe("readSource()", () => {
     ['{"key":"YQ==","value":"MQ"}', "it, line 1: the value is not valid base64"],
     ['[\n{"key":"a","value":"MQ=="},\n{"key":"a","value":1}]', "it, entry 2: the value is not valid base64"],
     ['{"key":"YQ==","value":"","lease":"7","ttl":0}', "it, line 1: the lease needs a decimal ID and a ttl in whole seconds"],
+    ['{"header":{"revision":3},"kvs":[{"key":"YQ==","version":1}],"count":1}', "it, line 1 has keys but no values"],
+    ['{"revision":3,"kvs":[{"key":"user","value":"root","modRevision":3}]}', "it, line 1 is a list of the v1 API"],
+    ['{"key":"YQ==","value":"","contentType":7}', "it, line 1: the content type must have"],
     ["keys and values", "it, line 1 is not valid JSON: "],
     ['// today\n{"key":"YQ=="}', 'it, line 1 is not valid JSON: remove the line "// today": '],
     ['All keys\n\n{"key":"YQ=="}', 'it, line 1 is not valid JSON: remove the line "All keys" if it is a title: '],

@@ -14,6 +14,8 @@ const UNREPORTED_ORDER = /^\/quorate\/(?:sem|rw)\//;
 export class SourceSurvey {
   /** The number of keys. */
   count = 0;
+  /** The number of keys that have a content type. */
+  typedKeys = 0;
   /** The highest `numberIn` of the keys that keep their numbers. */
   highestNumber = 0;
   /** Whether a key is a schedule, a subscription, a push target or has a health check. */
@@ -36,6 +38,7 @@ export class SourceSurvey {
   add(pair: OrderedPair): void {
     const key = bytesOf(pair.key);
     this.count++;
+    if (pair.contentType !== undefined) this.typedKeys++;
     if (pair.lease !== undefined) this.#leasedKeys++;
     const isRenumbered = pair.lease !== undefined && numberedKeyOf(key, pair.lease.id) !== undefined;
     if (!isRenumbered) this.highestNumber = Math.max(this.highestNumber, numberIn(pair.key));

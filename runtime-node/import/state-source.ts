@@ -4,7 +4,7 @@ import { fromUint8Array } from "../../core/bytes/bytes.ts";
 import { NO_LEASE } from "../../core/store/command.ts";
 import type { SavedState } from "../snapshot/saved-state.ts";
 import { createdOf } from "./ordered-keys.ts";
-import type { LeftOut, Pair, Source } from "./source.ts";
+import type { Pair, Source } from "./source.ts";
 
 /** @param what describes the source, such as "Quorate backup" */
 export function sourceOf(saved: SavedState, what: string): Source {
@@ -12,15 +12,15 @@ export function sourceOf(saved: SavedState, what: string): Source {
     about: `${what} at revision ${saved.header.revision}`,
     users: saved.auth,
     namespaces: saved.namespaces,
-    *entries(): Generator<Pair | LeftOut, void, void> {
+    *entries(): Generator<Pair, void, void> {
       for (const { key, value, lease, contentType, createRevision } of saved.newest()) {
         const pair = {
           key: encodeBase64(key),
           value: encodeBase64(typeof value === "string" ? value : fromUint8Array(value)),
+          ...(contentType !== undefined && { contentType }),
           ...createdOf(key, lease, createRevision),
         };
         yield lease === NO_LEASE ? pair : { ...pair, lease: { id: lease, ttlSeconds: saved.leases.get(lease)!.ttlSeconds } };
-        if (contentType !== undefined) yield { leftOut: "content types", of: pair.key };
       }
     },
   };

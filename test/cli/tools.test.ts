@@ -218,6 +218,15 @@ test("export and import are binary-safe, paginated and idempotent", async () => 
   expect(stderr).toContain("1205 keys at revision");
 });
 
+test("export and import keep content types", async () => {
+  await fetch(`${server.url}/v1/kv/typed/a`, { method: "PUT", headers: { "content-type": "image/png" }, body: Uint8Array.of(0x89) });
+  await quorate(["put", "typed/b", ""]);
+  const { stdout } = await quorate(["export", "--prefix", "typed/"]);
+  expect(await quorate(["import", "--prefix", "copy-"], stdout)).toEqual({ code: 0, stdout: "2 keys written\n", stderr: "" });
+  const typeOf = async (key: string) => (await fetch(`${server.url}/v1/kv/copy-typed/${key}`)).headers.get("content-type");
+  expect([await typeOf("a"), await typeOf("b")]).toEqual(["image/png", "application/octet-stream"]);
+});
+
 test("export exits quietly when its pipe is closed, as with | head", async () => {
   await quorate(["import"], `${JSON.stringify({ key: "YQ==", value: Buffer.alloc(200_000).toString("base64") })}\n`);
   expect(await quorate(["export", "--prefix", "a"], "", 1)).toEqual({

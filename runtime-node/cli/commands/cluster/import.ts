@@ -116,8 +116,14 @@ function chosenStore(whole: Source, cluster: Cluster, { fromNamespace }: ImportF
   return saved === undefined ? whole : sourceOf(saved, `namespace ${name} of the backup`);
 }
 
-async function write(source: Source, name: string, cluster: Cluster, print: Printer, flags: ImportFlags): Promise<void> {
-  const { count, highestNumber, hasJobs, destinations } = scanSource(source, flags);
+async function write(given: Source, name: string, cluster: Cluster, print: Printer, flags: ImportFlags): Promise<void> {
+  const survey = scanSource(given, flags);
+  // A dry run works without a store.
+  const skipsTypes = survey.typedKeys > 0 && flags.dryRun !== true && !(await patiently(() => cluster.servesV1()));
+  if (skipsTypes) survey.skip("content types", survey.typedKeys);
+  survey.print();
+  const source = skipsTypes ? withoutContentTypes(given) : given;
+  const { count, highestNumber, hasJobs, destinations } = survey;
   const called = [...destinations].toSorted();
   if (flags.dryRun === true) {
     if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
@@ -164,7 +170,7 @@ async function readEtcdMember(directory: string, database: InputFile): Promise<S
 }
 
 /**
- * Scans the whole source and reports on standard error what the import will skip or change.
+ * Scans the whole source for what the import will skip or change, and describes it on standard error.
  * @throws CommandError for a damaged file
  */
 function scanSource(source: Source, flags: ImportFlags): SourceSurvey {
@@ -180,8 +186,20 @@ function scanSource(source: Source, flags: ImportFlags): SourceSurvey {
   }
   if (source.about !== undefined) console.error(source.about);
   if (source.warning !== undefined) printError(`warning: ${source.warning}`);
-  survey.print();
   return survey;
+}
+
+/** For an etcd, which cannot store them. */
+function withoutContentTypes(source: Source): Source {
+  return {
+    ...source,
+    *entries(): Generator<Pair | LeftOut, void, void> {
+      for (const entry of source.entries()) {
+        const { contentType: _, ...untyped } = entry as Pair;
+        yield untyped;
+      }
+    },
+  };
 }
 
 /** Whether the import is unfiltered and unprefixed, and therefore includes users and roles. */

@@ -6,6 +6,7 @@ import { CommandError, EXIT } from "../../exit-codes.ts";
 const WITHOUT_CONTENTS = [
   /^ (has an unsupported format|has no values for|has several stores|is a directory|is not UTF-8 text)/,
   /^, line \d+: (this number would not keep its text|the backslashes can be those of)/,
+  /^(, line \d+)? (has keys but no values|is a list of the v1 API)/,
 ];
 
 /** Adds the advice on how to see what was left out. */
