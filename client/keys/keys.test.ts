@@ -1,14 +1,44 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import { putOp, txnOf } from "../../core/recipes/requests.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../testing/test-store.ts";
 
 let store: TestStore;
 let client: TestClient;
 beforeEach(async () => {
-  store = await startTestStore({ allow: ["kv:..:read,write"] });
+  store = await startTestStore({ allow: ["kv:..:read,write", "kv:*:read"] });
   client = store.client();
 });
 afterEach(() => store[Symbol.asyncDispose]());
+
+describe("a key whose name is not UTF-8", () => {
+  const listNames = async (): Promise<string[]> => {
+    const puts = ["a\xfe", "a\xff", "a\xef\xbf\xbd"].map((key) => putOp(key as Bytes, "1" as Bytes));
+    await store.run(client.q.store.txn(txnOf([], puts)));
+    return (await store.run(client.q.kv.all())).entries.map(({ key }) => key);
+  };
+
+  test("is listed under a name of its own", async () => {
+    expect(await listNames()).toEqual(["a\ufffd", "a\udcfe", "a\udcff"]);
+  });
+
+  test("does not lead a call to another key", async () => {
+    const { q } = client;
+    const [replacement, , listed] = (await listNames()) as [string, string, string];
+    const calls = [
+      () => q.kv.get(listed),
+      () => q.kv.put(listed, "2", { ttl: "10s" }),
+      () => q.kv.update(listed, () => "2"),
+      () => q.kv.delete(listed),
+      () => q.kv.under(listed).delete(""),
+      () => q.txn().put(listed, "2").commit(),
+      () => q.txn().deleteAll(listed).commit(),
+    ];
+    for (const call of calls) await expect(store.run((async () => call())())).rejects.toMatchObject({ reason: "badField" });
+    expect((await store.run(q.kv.get(replacement)))?.version).toBe(1);
+  });
+});
 
 describe("a key with a TTL", () => {
   test.each(["a", "a/b?c=%41#d", "größe", "..", "long ".repeat(1_000)])(

@@ -3,7 +3,7 @@
  * change; a write that gives this revision succeeds only if the key has not changed since.
  */
 import { type Bytes, prefixEnd, successor, toUint8Array } from "../../core/bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
+import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errConflict, errReceiptExpired, isReason } from "../../core/errors.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
@@ -17,6 +17,7 @@ import { callOf } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { acknowledgeWith } from "../operations/acknowledge-with.ts";
 import { type Guard, type TypedKey, leaseIdOf, ttlSecondsOf } from "./txn.ts";
+import { decodeKey, encodeKey } from "./key-names.ts";
 import type { Codec } from "./values.ts";
 import type { OperationStore, TxnOptions, ClientStore } from "../wire/wire.ts";
 import { type Decoded, decodeValue, keySource, logBadValue, tryDecode, withValue } from "./decode.ts";
@@ -122,7 +123,7 @@ export class Keys<T, In = T> {
     this.#context = context;
     this.prefix = prefix;
     this.#codec = codec;
-    this.#start = utf8Encode(prefix);
+    this.#start = encodeKey(prefix);
   }
 
   /** The keys under a longer prefix: this one, followed by `prefix`. */
@@ -351,7 +352,7 @@ export class Keys<T, In = T> {
   #one(key: string): KeyRange {
     // In JavaScript, a variable that is not set would become the key "undefined".
     if (typeof key !== "string") throw errBadField("key", `key must be text; it is ${String(key)}`);
-    return oneKey((this.#start + utf8Encode(key)) as Bytes);
+    return oneKey((this.#start + encodeKey(key)) as Bytes);
   }
 
   #value({ key, value }: KeyValue): Promise<T> {
@@ -373,7 +374,7 @@ export class Keys<T, In = T> {
   }
 
   #name(key: Bytes): string {
-    return utf8Decode(key.slice(this.#start.length) as Bytes);
+    return decodeKey(key.slice(this.#start.length) as Bytes);
   }
 }
 

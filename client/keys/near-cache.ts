@@ -182,9 +182,10 @@ export class NearCache<T> implements AsyncDisposable {
     // Releases before 0.11 saved decoded values, whose types are lost.
     if (saved?.encoded === undefined) return;
     const entries = new Map<string, Entry<T>>();
+    const { decode } = this.#keys.at("");
     // If the codec now refuses a value, nothing is loaded: the others alone are a state that the store has never had.
     for (const entry of saved.encoded) {
-      const decoded = await this.#keys.at(entry.key).decode!(entry.value);
+      const decoded = await decode!(entry.value);
       entries.set(entry.key, this.#entryOf(entry, decoded));
     }
     if (this.#hasFollowed) return;

@@ -3,7 +3,7 @@
  * or nothing does.
  */
 import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
+import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { type QuorateError, errBadField, errReceiptExpired, errStaleHolder, errUnsupported } from "../../core/errors.ts";
 import type { CallOptions, Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
@@ -14,6 +14,7 @@ import { addTxn } from "../operations/uncommitted.ts";
 import type { GivenAs, IfGiven } from "../overloads.ts";
 import { appendOp, createdAt, deleteOp, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp } from "../../core/recipes/requests.ts";
 import { decodeText, encodeText, plainTextOf } from "../../core/values/text.ts";
+import { decodeKey, encodeKey } from "./key-names.ts";
 import { bytes } from "./values.ts";
 import type { Compare, KeyValue, LeaseId, Operation, OperationResult, TxnRequest } from "../../core/store/command.ts";
 import type { TxnOptions, ClientStore } from "../wire/wire.ts";
@@ -165,7 +166,7 @@ export class TxnBranch {
   append(prefix: string, value: Data, options: { readonly suffix?: string; readonly lease?: TxnPutOptions["lease"] } = {}): this {
     refuseUnknown("txn.append", options, ["suffix", "lease"]);
     const { suffix, lease } = options;
-    return this.#add(appendOp(utf8Encode(prefix), utf8Encode(suffix ?? ""), dataOf(value), leaseIdOf(lease)));
+    return this.#add(appendOp(encodeKey(prefix), encodeKey(suffix ?? ""), dataOf(value), leaseIdOf(lease)));
   }
 
   /** Deletes a key. */
@@ -177,7 +178,7 @@ export class TxnBranch {
   /** Deletes all keys with this prefix. */
   deleteAll(prefix: string): this {
     refuseOptions("txn.deleteAll", arguments[1]);
-    return this.#add(deleteOp(keysUnder(utf8Encode(prefix))));
+    return this.#add(deleteOp(keysUnder(encodeKey(prefix))));
   }
 
   /** Reads a key. */
@@ -190,7 +191,7 @@ export class TxnBranch {
   list(prefix: string, options: { readonly limit?: number; readonly reverse?: boolean } = {}): this {
     refuseUnknown("txn.list", options, ["limit", "reverse"]);
     const { limit = 0, reverse } = options;
-    return this.#add(rangeOp(keysUnder(utf8Encode(prefix)), { limit, sortOrder: reverse ? "descend" : "none" }));
+    return this.#add(rangeOp(keysUnder(encodeKey(prefix)), { limit, sortOrder: reverse ? "descend" : "none" }));
   }
 
   #add(operation: Operation): this {
@@ -246,7 +247,7 @@ export class Txn extends TxnBranch {
 
   /** Only if the key has this value. */
   ifValue(key: string, value: Data): this {
-    return this.#if(isAt("value", oneKey(utf8Encode(key)), dataOf(value)));
+    return this.#if(isAt("value", oneKey(encodeKey(key)), dataOf(value)));
   }
 
   /**
@@ -389,7 +390,7 @@ function placeholder(deferred: Deferred): Operation {
 }
 
 function keyOf(key: AnyKey): Bytes {
-  return utf8Encode(typeof key === "object" ? key.key : key);
+  return encodeKey(typeof key === "object" ? key.key : key);
 }
 
 /** Converts the `lease` of a put. @throws QuorateError `badField` for another object, which must not pass as no lease */
@@ -415,14 +416,14 @@ function stepOf(result: OperationResult & { readonly id?: string }): TxnStep {
     case "delete":
       return { did: "delete", deleted: result.deleted };
     case "append":
-      return { did: "append", key: utf8Decode(result.key), ...(result.id !== undefined && { id: result.id }) };
+      return { did: "append", key: decodeKey(result.key), ...(result.id !== undefined && { id: result.id }) };
     default:
       return { did: "put" };
   }
 }
 
 function foundOf({ key, value, modRevision, createRevision, version }: KeyValue): TxnFound {
-  const found = { key: utf8Decode(key), bytes: toUint8Array(value), revision: modRevision, created: createRevision, version };
+  const found = { key: decodeKey(key), bytes: toUint8Array(value), revision: modRevision, created: createRevision, version };
   const text = plainTextOf(value);
   if (text !== undefined) return { ...found, text };
   // The transaction has taken effect, so it must not fail.

@@ -1,6 +1,6 @@
 /** Reads keys together with the grant of a lock, or after it with etcd, custom stores and long lists of keys. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
+import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { decodeText } from "../../core/values/text.ts";
 import { errBadField, errSessionLost } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
@@ -9,6 +9,7 @@ import { foundAt, oneKey, rangeOp, txnOf } from "../../core/recipes/requests.ts"
 import { commit } from "../../core/recipes/retry.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
 import type { KeyValue, Operation } from "../../core/store/command.ts";
+import { encodeKey } from "../keys/key-names.ts";
 import type { Entry } from "../keys/keys.ts";
 import type { TypedKey } from "../keys/txn.ts";
 import { type KeyValueMessage, keyValueOf } from "../wire/v1-messages.ts";
@@ -134,7 +135,7 @@ function parseKeys(read: LockRead): NamedKey[] {
   return given.map(([name, one]) => {
     const { key, decode }: Partial<TypedKey<never, unknown>> = typeof one === "string" ? { key: one, decode: decodeText } : (one ?? {});
     if (!key || !decode) throw errBadField("read", `read[${name}] must be a key that is not empty: text, or the result of keys.at()`);
-    return { name: isList ? key : name, key: utf8Encode(key), decode };
+    return { name: isList ? key : name, key: encodeKey(key), decode };
   });
 }
 
