@@ -96,7 +96,13 @@ test.for<[string, string[], string]>([
 test("outside a terminal, the error for a number still says what to write", async () => {
   const { stderr } = await publish("hidden", "pin: 987654.0");
   expect(stderr).toContain("line 1: this number would not keep its text. If it is text, put it in quotes");
+  expect(stderr).toContain("!!float");
   expect(stderr).not.toContain("987654");
+});
+
+test("outside a terminal, the error for a list without values names the cause", async () => {
+  const { stderr } = await publish("hidden", '{"header":{"revision":3},"kvs":[{"key":"YQ=="}]}');
+  expect(stderr).toContain("has keys but no values");
 });
 
 test("config get prints each value alike, whatever its key, in forms that publish reads back", async () => {

@@ -3,7 +3,7 @@
 /** Why a number that fails `isExactYamlNumber` is refused. It does not quote the value, which may be a secret. */
 export const INEXACT_YAML_NUMBER =
   "this number would not keep its text. If it is text, put it in quotes. " +
-  "If it is a number, write it in its shortest decimal form, such as 1.5 for 1.50";
+  "If it is a number, write it in its shortest decimal form, such as 1.5 for 1.50, or keep its digits with !!float 1.50";
 
 /** Source: RFC 8259 section 6 */
 const JSON_NUMBER = /^-?(0|[1-9]\d*)(\.\d+)?([eE][-+]?\d+)?$/;
