@@ -79,6 +79,8 @@ test.each([
   ["config.app.n == nil or config.app.n < 10", true],
   ["services.web.size > 0", false],
   ['config.app.n == "a"', false],
+  ["config.app.n != 0", true],
+  ["config.app.n and config.app.n != 0", false],
 ])("%s is %s for a missing value", (condition, wanted) => {
   expect(holds(condition, "{}")).toBe(wanted);
 });
