@@ -85,7 +85,9 @@ test("a missing or wrong key is reported, and no older backup is taken instead",
   const file = add(2, await encrypted(own.recipient, second.recipient), { isEncrypted: true });
   await expect(read(store)).rejects.toThrow(`${file} is encrypted: pass the file with its private key as --identity FILE`);
   await expect(read(store, other)).rejects.toThrow(`${file} was not encrypted to any of the keys in ${other.identity}`);
-  await expect(read(store, { identity: join(dir, "plain.snap") })).rejects.toThrow("is not an identity file of age");
+  await expect(read(store, { identity: join(dir, "plain.snap") })).rejects.toThrow("plain.snap is not UTF-8 text");
+  writeFileSync(join(dir, "public"), own.recipient);
+  await expect(read(store, { identity: join(dir, "public") })).rejects.toThrow("is not an identity file of age");
   await expect(read(store, { identity: join(dir, "missing") })).rejects.toMatchObject({ code: "ENOENT" });
   await expect(read(store, { identity: await generateIdentity() })).rejects.toThrow(/^--identity is a private key; expected the path/);
   for (const key of [own, second]) expect(await read(file, key)).toEqual({ isPlain: true, notices: [] });
