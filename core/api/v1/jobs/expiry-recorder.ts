@@ -4,7 +4,7 @@
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { ExpiredInstance } from "../../../recipes/registry/expired-service.ts";
-import { withoutUserJson } from "../../../recipes/registry/entry-values.ts";
+import { isBulky, withoutUserJson } from "../../../recipes/registry/entry-values.ts";
 import { ANNOUNCED } from "../../../recipes/registry/services.ts";
 import { putOp, txnOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
@@ -24,6 +24,11 @@ const LEASED_KEYS_MAX = 10_000;
 const RECORDS_AT_ONCE = 16;
 /** A TTL of this length is not meant to detect a crash. It tells the announcements of clients that do not mark them. */
 const ANNOUNCED_TTL_SECONDS = 3_600;
+/** Skipping the `meta` of an instance takes about 10 ms per megabyte. */
+const BULKY_BYTES_AT_ONCE = 2 * 1024 * 1024;
+
+/** By the key of their record. */
+type InstancesByRecord = Map<Bytes, ExpiredInstance[]>;
 
 /** Writes the records, as root. */
 export class ExpiryRecorder {
@@ -35,10 +40,18 @@ export class ExpiryRecorder {
     this.#services = services;
   }
 
-  /** Proposes the records for the instances on these leases before it returns. @returns a promise that settles with the writes */
+  /**
+   * Proposes the records for the instances on these leases before it returns. If they are large, the later ones follow in parts, which are
+   * read from the history.
+   * @returns a promise that settles with the writes
+   */
   async record(leases: readonly LeaseId[]): Promise<void> {
+    for (const instances of this.#instancesOn(leases)) await this.#add(instances);
+  }
+
+  async #add(instances: InstancesByRecord): Promise<void> {
     const { member, maxTxnOps } = this.#services;
-    const records = [...this.#instancesOn(leases)].map(([key, added]) => {
+    const records = [...instances].map(([key, added]) => {
       const before = this.#pending.get(key) ?? parseRecord(readKey(member.store, key));
       return [key, withExpired(before, added)] as const;
     });
@@ -48,22 +61,30 @@ export class ExpiryRecorder {
     await Promise.all(writes);
   }
 
-  /** @returns the instances by the key of their record */
-  #instancesOn(leases: readonly LeaseId[]): Map<Bytes, ExpiredInstance[]> {
+  *#instancesOn(leases: readonly LeaseId[]): Generator<InstancesByRecord, void, void> {
     const { store } = this.#services.member;
+    const { revision } = store;
     const nowMs = Math.floor(this.#services.host.clockMs());
-    const found = new Map<Bytes, ExpiredInstance[]>();
-    for (const key of leases.flatMap((lease) => someKeysOf(store.lease(lease), LEASED_KEYS_MAX))) {
-      const stored = isInRange(key, SERVICES) ? readKey(store, key) : undefined;
+    const keys = leases.flatMap((lease) => someKeysOf(store.lease(lease), LEASED_KEYS_MAX)).filter((key) => isInRange(key, SERVICES));
+    const lasting = new Set(leases.filter((lease) => (store.lease(lease)?.ttlSeconds ?? 0) >= ANNOUNCED_TTL_SECONDS));
+    let found: InstancesByRecord = new Map();
+    let bulkyBytes = 0;
+    for (const key of keys) {
+      if (bulkyBytes >= BULKY_BYTES_AT_ONCE) {
+        yield found;
+        [found, bulkyBytes] = [new Map(), 0];
+      }
+      const stored = readKey(store, key, { revision });
+      if (stored !== undefined && isBulky(stored)) bulkyBytes += stored.value.length;
       const kv = stored && withoutUserJson(stored);
       const instance = instanceAt(kv);
       if (kv === undefined || instance === undefined) continue;
-      const isAnnounced = objectIn(kv.value)?.[ANNOUNCED] === true || store.lease(kv.lease)!.ttlSeconds >= ANNOUNCED_TTL_SECONDS;
+      const isAnnounced = objectIn(kv.value)?.[ANNOUNCED] === true || lasting.has(kv.lease);
       const at = recordKey(segmentOfInstance(key));
       if (!found.has(at)) found.set(at, []);
       found.get(at)!.push(toExpired(instance, isAnnounced, nowMs));
     }
-    return found;
+    yield found;
   }
 
   async #write(records: readonly (readonly [Bytes, ExpiryRecord])[]): Promise<void> {
