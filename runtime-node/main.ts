@@ -42,7 +42,10 @@ export async function main(given: readonly string[]): Promise<void> {
     console.error(`Error: the output cannot be written: ${error.message}`);
     process.exit(EXIT.failed);
   });
-  if (name === "serve") (await import("./process/v8-tuning.ts")).tuneForStartup();
+  if (name === "serve") {
+    (await import("./process/heap-size.ts")).correctHeapSize();
+    (await import("./process/v8-tuning.ts")).tuneForStartup();
+  }
   hideOutages();
   try {
     await run(args);

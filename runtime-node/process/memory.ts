@@ -107,7 +107,7 @@ export function memoryOfProcess(): Memory {
  * The limit that the operator has chosen. The one that V8 reports is up to 192 MiB higher, because it includes the space for young objects,
  * which data cannot use.
  */
-function chosenHeapBytes(): number {
+export function chosenHeapBytes(): number {
   const options = [process.env["NODE_OPTIONS"] ?? "", ...process.execArgv].join(" ");
   const given = [...options.matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g)].at(-1)?.[1];
   return given === undefined ? Number.POSITIVE_INFINITY : Number(given) * MIB;
