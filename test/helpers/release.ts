@@ -3,7 +3,7 @@
  * packages, so nothing is fetched and nothing is built.
  */
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { PROJECT_ROOT } from "./start-quorate.ts";
 import { tempDir } from "./temp-dir.ts";
@@ -71,5 +71,16 @@ export function unpackReleaseInto(commit: string, directory: string): string {
   const sources = execFileSync("git", ["archive", commit], { cwd: PROJECT_ROOT, maxBuffer: 2 ** 30 });
   execFileSync("tar", ["-x", "-C", directory], { input: sources });
   symlinkSync(join(PROJECT_ROOT, "node_modules"), join(directory, "node_modules"));
+  linkOldValidator(directory);
   return directory;
+}
+
+/** Releases up to 0.10 need version 4 of the validator. A package in a nested `node_modules` is found before the installed one. */
+function linkOldValidator(directory: string): void {
+  if (!readFileSync(join(directory, "package.json"), "utf8").includes('"@cfworker/json-schema": "4.')) return;
+  for (const folder of ["core", "runtime-node"]) {
+    const scope = join(directory, folder, "node_modules", "@cfworker");
+    mkdirSync(scope, { recursive: true });
+    symlinkSync(join(PROJECT_ROOT, "node_modules", "json-schema-4"), join(scope, "json-schema"));
+  }
 }
