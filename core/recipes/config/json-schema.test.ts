@@ -34,7 +34,8 @@ test.each([
 });
 
 test("a schema with too many values is refused", () => {
-  expect(() => stored({ properties: { a: { enum: Array(100_000).fill(0) } } })).toThrow("at most 100000 JSON values");
+  expect(() => stored({ properties: { a: { enum: Array(20_000).fill(0) } } })).toThrow("at most 20000 JSON values");
+  expect(() => stored({ properties: { a: { description: '", '.repeat(20_000) } } })).not.toThrow();
 });
 
 test.each([

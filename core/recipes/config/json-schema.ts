@@ -16,7 +16,8 @@ const IN_PLACE = /^((all|any|one)Of|not|if|then|else|dependentSchemas|dependenci
 /** The base of references in a schema without `$id`. */
 export const SCHEMA_URI = "https://quorate.invalid/schema";
 /** Each publication parses the schema without a pause. Counted by commas and opening brackets. */
-const VALUES_MAX = 100_000;
+const VALUES_MAX = 20_000;
+const STRING = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 
 interface Place {
   /** For messages. */
@@ -34,7 +35,7 @@ const refuse = (why: string): QuorateError => errBadField("schema", `schema: ${w
 export function* jsonSchemaOf(given: unknown): Steps<object> {
   const converted = convertedSchema(given);
   const text = JSON.stringify(converted ?? given) ?? "null";
-  if (text.split(/[,{[]/, VALUES_MAX + 1).length > VALUES_MAX)
+  if (text.replace(STRING, "").split(/[,{[]/, VALUES_MAX + 1).length > VALUES_MAX)
     throw refuse(`must have at most ${VALUES_MAX} JSON values. Put repeated parts in "$defs", or split the configuration`);
   yield;
   const schema: unknown = JSON.parse(text);
