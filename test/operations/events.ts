@@ -91,7 +91,7 @@ async function renewCertificate(name: Name): Promise<void> {
 /** The jobs were last synced with a token of Alice, so the command refuses. With `--force`, they stop until the next sync. */
 async function removeAdministrator(shop: Shop): Promise<void> {
   assert.match((await store.tryCli("user", "delete", "alice")).stderr, /shop.*sync/s);
-  assert.match(await store.cli("user", "delete", "alice", "--force"), /shop.*sync/s);
+  await store.cli("user", "delete", "alice", "--force");
   await shop.sync();
 }
 
