@@ -18,6 +18,7 @@ const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
     test: /test\/client\/wire\/store-contract\.test\.ts > .*(not supported|refuses a queue, of which no key remains)$/,
     reason: "the store supports the feature",
   },
+  { test: / > data of release \w+ a member of a restored cluster keeps/, reason: "releases before 0.11 store nothing special for it" },
   { test: /core\/store\/memory-state-storage\.test\.ts/, reason: "a storage in memory has no transactions and cannot be reopened" },
   { test: /\(needs Node\.js [\d.]+( or [\d.]+)*\)/, reason: "this version lacks a feature of helpers/node-features.ts" },
 ];

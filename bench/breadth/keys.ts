@@ -24,7 +24,7 @@ const start: Case = {
     if (spawnSync("etcdctl", ["version"]).status === 0)
       programs["etcdctl get k/1"] = () => member.run("etcdctl", "--endpoints", member.url, "get", "k/1");
     const times = new Map(Object.keys(programs).map((name) => [name, [] as number[]]));
-    // In turns, so that a change in the machine's speed affects all. The median leaves out the start that fills the compile cache.
+    // Alternating, so that a change in the machine's speed affects all. The median leaves out the start that fills the compile cache.
     for (let turn = 0; turn < 9; turn++)
       for (const [name, program] of Object.entries(programs)) times.get(name)!.push((await member.costOf(program)).clientMs);
     for (const [name, own] of times) member.record(name, { "client ms": median(own), [OF_NODE]: median(own) / median(times.get(NODE)!) });
