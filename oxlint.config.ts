@@ -45,7 +45,7 @@ const CLIENT = [
 /** The lower folders of the client, lowest first. Each may import only those before it, and none of the recipes' folders. */
 const CLIENT_LAYERS = ["wire", "transport", "operations", "keys"];
 
-/** The only file of the API that the console and client/diagnosis may import. It has only types. */
+/** The only file of the API that the console and `diagnosis` may import. It has only types. */
 const REPLY_TYPES = "**/core/api/v1/reply-types.ts";
 const exceptReplyTypes = (pattern: (typeof CLIENT)[number]) => ({ ...pattern, group: [...pattern.group, `!${REPLY_TYPES}`] });
 
@@ -174,7 +174,7 @@ export default defineConfig({
       },
     },
     {
-      files: ["client/**/*.ts"],
+      files: ["{client,diagnosis}/**/*.ts"],
       rules: {
         "no-restricted-imports": ["error", { patterns: CLIENT }],
         "no-restricted-globals": [
@@ -190,8 +190,7 @@ export default defineConfig({
     },
     ...CLIENT_LAYERS.map(layerRules),
     {
-      // This folder is not part of the published client.
-      files: ["client/diagnosis/**/*.ts"],
+      files: ["diagnosis/**/*.ts"],
       rules: { "no-restricted-imports": ["error", { patterns: CLIENT.map(exceptReplyTypes) }] },
     },
     {

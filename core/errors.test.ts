@@ -5,7 +5,7 @@ import { isQuorateError } from "../client/all.ts";
 import { QuorateError } from "./errors.ts";
 
 const ROOT = join(import.meta.dirname, "..");
-const FOLDERS = ["adapters", "client", "core", "runtime-browser", "runtime-node", "runtime-worker", "testing"];
+const FOLDERS = ["adapters", "client", "core", "diagnosis", "runtime-browser", "runtime-node", "runtime-worker", "testing"];
 
 /** Matches the reason wherever an error is created: constructor calls, error pages and Worker refusals. */
 const REASON_PATTERNS = [/\bnew QuorateError\(\s*[^,()]+,\s*"(\w+)"/g, /reason: "(\w+)", message/g, /\brefusal\(\d+, "(\w+)"/g];

@@ -2,7 +2,7 @@
 import { scryptAsync } from "@noble/hashes/scrypt.js";
 import { decodeBase64, encodeBase64 } from "../core/bytes/base64.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
-import type { Passwords } from "../core/api/auth/authenticator.ts";
+import type { Passwords } from "../core/access/authenticator.ts";
 import { randomBytes } from "../adapters/web-platform/host.ts";
 
 /** Parameters of RFC 7914. */

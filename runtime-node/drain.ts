@@ -4,7 +4,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Jobs } from "../core/api/v1/jobs/create-jobs.ts";
+import type { Jobs } from "../core/leader/create-runners.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { LocalMember } from "./open-member.ts";
 

@@ -4,9 +4,9 @@
  */
 import { Command, CommanderError, type Option } from "commander";
 import { CATALOGUE, COMMAND_GROUPS } from "./cli/catalogue.ts";
-import { globalOptions } from "./cli/connection/client-settings.ts";
-import { hideOutages } from "./cli/connection/outage-log.ts";
-import { EXIT } from "./cli/exit-codes.ts";
+import { globalOptions } from "./connection/client-settings.ts";
+import { hideOutages } from "./connection/outage-log.ts";
+import { EXIT } from "./exit-codes.ts";
 import { SUPERVISOR_FLAG } from "./cli/windows/supervisor-protocol.ts";
 import { ConfigError } from "./config/config-error.ts";
 import { packageVersion } from "./package-version.ts";

@@ -11,17 +11,17 @@ import {
   readChange,
   readListRequest,
 } from "../core/api/admin/namespace-admin.ts";
-import type { Audit } from "../core/api/auth/audited-member.ts";
-import type { Authenticator } from "../core/api/auth/authenticator.ts";
-import { checkAdmin } from "../core/api/auth/authorised-member.ts";
-import type { Caller } from "../core/api/auth/caller.ts";
+import type { Audit } from "../core/access/audited-member.ts";
+import type { Authenticator } from "../core/access/authenticator.ts";
+import { checkAdmin } from "../core/access/authorised-member.ts";
+import type { Caller } from "../core/access/caller.ts";
 import { DEFAULT_NAMESPACE, type NamespaceRules, chooseNamespace } from "../core/api/http/choose-namespace.ts";
 import type { ApiReply, ApiRequest, Route } from "../core/api/http/exchange.ts";
 import { problemReply, withCredentialsDetail } from "../core/api/http/problem.ts";
 import { RequestCredentials } from "../core/api/v1/framework/request-credentials.ts";
 import type { V1Services } from "../core/api/v1/framework/services.ts";
-import { countFailures } from "../core/api/v1/jobs/count-failures.ts";
-import { askPeers } from "../core/api/v1/jobs/service-problems.ts";
+import { countFailures } from "../core/health/count-failures.ts";
+import { askPeers } from "../core/health/service-problems.ts";
 import { utf8Decode, utf8Encode } from "../core/bytes/utf8.ts";
 import { QuorateError, errUnsupported, isQuorateError } from "../core/errors.ts";
 import type { Keyspace } from "../core/replica/keyspace.ts";

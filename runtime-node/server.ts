@@ -3,7 +3,7 @@
  * handlers or the exit code.
  */
 import type { QuorateApp } from "../core/api/app/mountable.ts";
-import { JOB_TICK_MS } from "../core/api/v1/jobs/create-jobs.ts";
+import { JOB_TICK_MS } from "../core/leader/create-runners.ts";
 import { isQuorateError } from "../core/errors.ts";
 import { isJoining } from "../core/replica/joining.ts";
 import type { Replica } from "../core/replica/replica.ts";

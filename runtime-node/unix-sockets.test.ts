@@ -6,8 +6,8 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { afterEach, expect, test } from "vitest";
 import { WAIT_TIMEOUT_MS } from "../test/helpers/wait-timeout.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
-import { nodeFetch } from "./cli/connection/node-fetch.ts";
-import { urlOf } from "./cli/connection/client-settings.ts";
+import { nodeFetch } from "./connection/node-fetch.ts";
+import { urlOf } from "./connection/client-settings.ts";
 import { createLogger } from "./observability/logger.ts";
 import { type RunningServer, startServer } from "./server.ts";
 

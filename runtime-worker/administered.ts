@@ -1,6 +1,6 @@
 /** What the administrative routes need from a Durable Object. */
 import type { NamespaceMember } from "./namespace-member.ts";
-import type { AuditRecord } from "../core/api/auth/audited-member.ts";
+import type { AuditRecord } from "../core/access/audited-member.ts";
 
 /** The namespace to administer. */
 export interface Administered {

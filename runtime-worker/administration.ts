@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { readChunks } from "../core/api/http/exchange-fetch.ts";
 import { type DeletedNamespace, auditedChange, namespaceStatus } from "../core/api/admin/namespace-admin.ts";
-import { describeJobs } from "../core/api/v1/jobs/restored-jobs.ts";
+import { describeJobs } from "../core/leader/restored-jobs.ts";
 import type { NamespaceChange } from "../core/store/namespace-change.ts";
 import { checkChange } from "../core/store/namespace-registry.ts";
 import { errUnsupported, isQuorateError } from "../core/errors.ts";

@@ -2,8 +2,8 @@
  * Drives the background jobs from alarms. The jobs run independently of each other. If their work outlasts an
  * alarm's time or subrequests, the alarm ends and the next one takes the running work over, so no job waits for a slow request.
  */
-import type { LeaderJob } from "../core/api/v1/jobs/leader-job.ts";
-import { PAUSED_KEY } from "../core/api/v1/jobs/restore-keys.ts";
+import type { LeaderJob } from "../core/leader/runner.ts";
+import { PAUSED_KEY } from "../core/leader/restore-keys.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { after, clock } from "./host.ts";
 import type { Subrequests } from "./subrequests.ts";

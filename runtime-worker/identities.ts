@@ -1,6 +1,6 @@
 /** Sign-in by platform identity, for the issuers of `TRUSTED_ISSUERS`. */
 import { PlatformTokens } from "../adapters/jwt/platform-tokens.ts";
-import type { PlatformIdentities } from "../core/api/auth/platform-identities.ts";
+import type { PlatformIdentities } from "../core/access/platform-identities.ts";
 import { clock } from "./host.ts";
 import type { Settings } from "./settings.ts";
 

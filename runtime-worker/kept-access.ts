@@ -1,7 +1,7 @@
 /** What a namespace keeps when it returns to one of its own snapshots, so that access which has ended since does not come back. */
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
-import { SIGNING_SECRET_KEY } from "../core/api/auth/app-namespace.ts";
-import { restoreCommandOf } from "../core/api/v1/jobs/restored-jobs.ts";
+import { SIGNING_SECRET_KEY } from "../core/access/app-namespace.ts";
+import { restoreCommandOf } from "../core/leader/restored-jobs.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey, putOp } from "../core/recipes/requests.ts";
 import { type Command, type KeyValue, NO_LEASE } from "../core/store/command.ts";

@@ -1,5 +1,5 @@
 /** Writes log entries as one line of JSON each, as the platform expects. */
-import type { AuditRecord } from "../core/api/auth/audited-member.ts";
+import type { AuditRecord } from "../core/access/audited-member.ts";
 
 /** Writes a record of the audit log. It has the same fields as on Node. */
 export function logAudit(record: AuditRecord): void {

@@ -17,7 +17,7 @@ import { checkedSettings } from "./checked-settings.ts";
 import { HibernatingSockets } from "./hibernating-sockets.ts";
 import { NamespaceMember } from "./namespace-member.ts";
 import { log, logAudit } from "./log.ts";
-import type { Audit, AuditRecord } from "../core/api/auth/audited-member.ts";
+import type { Audit, AuditRecord } from "../core/access/audited-member.ts";
 import { CREATED_HEADER, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
 import { ADMIN_PATH, MOUNT, namespaceOf } from "./namespaces.ts";
 import { mayAdminister, ownersRequest } from "./owner.ts";

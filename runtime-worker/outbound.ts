@@ -1,6 +1,6 @@
 /** Sends deliveries and health checks with `fetch`. A Worker cannot see what a name resolves to, so hosts are checked only as written. */
 import { HostGuard } from "../adapters/outbound/host-guard.ts";
-import { readResponse } from "../core/api/v1/jobs/push-response.ts";
+import { readResponse } from "../core/leader/push-response.ts";
 import { toUint8Array } from "../core/bytes/bytes.ts";
 import type { Outbound, OutboundResult } from "../core/recipes/push/outbound-port.ts";
 import type { Prober } from "../core/recipes/registry/service-check.ts";

@@ -15,7 +15,7 @@ import {
   type RestoredJobsOptions,
   planRestoredJobs,
   restoreCommandOf,
-} from "../core/api/v1/jobs/restored-jobs.ts";
+} from "../core/leader/restored-jobs.ts";
 import { errTooManyRequests, errUnsupported } from "../core/errors.ts";
 import type { AuthState } from "../core/store/auth/auth-state.ts";
 import type { Command } from "../core/store/command.ts";

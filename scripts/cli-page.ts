@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Argument, Command, Option } from "commander";
 import { COMMAND_GROUPS } from "../runtime-node/cli/catalogue.ts";
-import { globalOptions } from "../runtime-node/cli/connection/client-settings.ts";
+import { globalOptions } from "../runtime-node/connection/client-settings.ts";
 
 export const CLI_PAGE = fileURLToPath(new URL("../docs/reference/cli.md", import.meta.url));
 

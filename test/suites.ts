@@ -7,7 +7,7 @@ export const SUITES = ["quick", "short", "integration", "matrix", "clients", "ku
 export type Suite = (typeof SUITES)[number];
 
 /** Tests next to their sources. They leave no global state behind, so that many files can share a process. */
-const UNIT_TESTS = "{adapters,bench,client,core,quorate-client,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
+const UNIT_TESTS = "{adapters,bench,client,core,diagnosis,quorate-client,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
 
 /** For each suite that CI does not run, the test that stands in for it there. Those for `matrix` are named at `REPETITIONS`. */
 const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "short" | "integration" | "matrix">, string>> = {
@@ -94,7 +94,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
     [
       "adapters/durable-object-storage/{costs,sql-version-store,tables}.test.ts",
       "adapters/file-storage/{file-log-storage,mixed-copies,segment-pool,touched-memory}.test.ts",
-      "core/api/v1/{history/incident-work,jobs/expiry-job,jobs/service-statements}.test.ts",
+      "core/{health/incident-work,leader/expiry-runner,leader/service-statements}.test.ts",
       "core/api/v3/watch/watch.test.ts",
       "core/replica/{cluster,wrong-clocks}.test.ts",
       "core/store/{memory-state-storage,old-values,snapshot/snapshot,watch/watch-hub.model}.test.ts",

@@ -16,7 +16,7 @@ import { withSlashes } from "./helpers/with-slashes.ts";
 
 const files = readProjectFiles();
 const product = files.filter(
-  ({ path }) => /^(core|adapters|runtime-\w+|client|testing)\/.*\.ts$/.test(path) && !/\.(test|d)\.ts$/.test(path),
+  ({ path }) => /^(core|adapters|runtime-\w+|client|diagnosis|testing)\/.*\.ts$/.test(path) && !/\.(test|d)\.ts$/.test(path),
 );
 
 /** Returns `path:line text` for each line that matches. */

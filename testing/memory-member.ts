@@ -3,7 +3,7 @@
  * revision, for checks that do not depend on time.
  */
 import { MemoryLogStorage } from "../adapters/memory/log-storage.ts";
-import { AuthorisedMember } from "../core/api/auth/authorised-member.ts";
+import { AuthorisedMember } from "../core/access/authorised-member.ts";
 import { MemberStore, type MemberStoreOptions } from "../core/api/member-store.ts";
 import { ZERO } from "../core/bytes/bytes.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";

@@ -1,5 +1,5 @@
 /** Delivers the requests that the test store pushes to functions in the test's process, without sockets and on virtual time. */
-import { readResponse } from "../core/api/v1/jobs/push-response.ts";
+import { readResponse } from "../core/leader/push-response.ts";
 import { toUint8Array } from "../core/bytes/bytes.ts";
 import type { Outbound, OutboundRequest, OutboundResult } from "../core/recipes/push/outbound-port.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";

@@ -5,10 +5,10 @@
 import { type FullClient, connectAll } from "../client/all.ts";
 import type { ConnectOptions } from "../client/connect.ts";
 import type { Platform } from "../client/host.ts";
-import { Authenticator } from "../core/api/auth/authenticator.ts";
+import { Authenticator } from "../core/access/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
-import { JOB_TICK_MS, type Jobs, createJobs } from "../core/api/v1/jobs/create-jobs.ts";
+import { JOB_TICK_MS, type Jobs, createJobs } from "../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";

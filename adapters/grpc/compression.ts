@@ -5,7 +5,7 @@ import { gunzipSync, gzip, gzipSync } from "node:zlib";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { QuorateError, errMessageTooLarge } from "../../core/errors.ts";
-import type { Requester } from "../../core/api/requester.ts";
+import type { Requester } from "../../core/access/requester.ts";
 import { Semaphore } from "../../core/flow/semaphore.ts";
 import { MemoryBudget } from "../../core/flow/memory-budget.ts";
 import type { QueueMeter } from "../../core/flow/queue-meter.ts";

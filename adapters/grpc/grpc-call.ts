@@ -24,7 +24,7 @@ import { type GrpcStatus, NOT_SENT, OK, encodeMessage, statusOf } from "./grpc-s
 import { learnerCode } from "./learner-status.ts";
 import { type Message, MessageReader, type Messages } from "./message-reader.ts";
 import { type Scheduler, WORK_CLASSES } from "../../core/flow/scheduler.ts";
-import type { Requester } from "../../core/api/requester.ts";
+import type { Requester } from "../../core/access/requester.ts";
 
 /** Bytes of messages since the start, including their prefixes. */
 export interface Traffic {

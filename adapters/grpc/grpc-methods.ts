@@ -2,7 +2,7 @@
  * Serves methods over gRPC: how the messages of a call are handled, by the kind of its method. The JSON gateway in `core/api/v3` serves the
  * same methods.
  */
-import type { Authenticator } from "../../core/api/auth/authenticator.ts";
+import type { Authenticator } from "../../core/access/authenticator.ts";
 import type { OnInternalError } from "../../core/api/http/error-table.ts";
 import { encodeAndReleaseKeys } from "../../core/api/http/late-replies.ts";
 import { FREE_BYTES, withReservation } from "../../core/flow/memory-budget.ts";

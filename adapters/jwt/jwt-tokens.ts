@@ -4,7 +4,7 @@
  */
 import type { KeyObject } from "node:crypto";
 import { SignJWT, errors, jwtVerify } from "jose";
-import type { SignedToken, SignedTokens } from "../../core/api/auth/signed-tokens.ts";
+import type { SignedToken, SignedTokens } from "../../core/access/signed-tokens.ts";
 import { errVerifyOnly } from "../../core/errors.ts";
 
 export interface JwtOptions {

@@ -3,7 +3,7 @@ import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type JSONWebKeySet, type JWK, decodeProtectedHeader, generateKeyPair } from "jose";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { SignedTokenReader } from "../../core/api/auth/signed-tokens.ts";
+import { SignedTokenReader } from "../../core/access/signed-tokens.ts";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
 import { TokenIssuer } from "../../test/helpers/token-issuer.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";

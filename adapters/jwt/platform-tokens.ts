@@ -3,7 +3,7 @@
  * permissions.
  */
 import { decodeJwt, decodeProtectedHeader, errors } from "jose";
-import type { PlatformIdentities, PlatformIdentity } from "../../core/api/auth/platform-identities.ts";
+import type { PlatformIdentities, PlatformIdentity } from "../../core/access/platform-identities.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { Scope } from "../../core/tokens/scope.ts";
 import { type ReadText, keySource } from "./key-source.ts";

@@ -1,6 +1,6 @@
 /** Password hashes with scrypt, which Node runs in its own threads. Each hash contains its cost, so that the cost can be raised later. */
 import { randomBytes, scrypt, timingSafeEqual } from "node:crypto";
-import type { Passwords } from "../../core/api/auth/authenticator.ts";
+import type { Passwords } from "../../core/access/authenticator.ts";
 
 /** Parameters of RFC 7914. One hash takes about 30 ms and 16 MiB. */
 const COST = 16_384;

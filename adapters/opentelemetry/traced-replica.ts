@@ -16,7 +16,7 @@
  * Members that do not support it ignore it.
  */
 import { type Attributes, SpanKind } from "@opentelemetry/api";
-import { operationOf } from "../../core/api/auth/audited-member.ts";
+import { operationOf } from "../../core/access/audited-member.ts";
 import { overlay } from "../../core/overlay.ts";
 import type { Index } from "../../core/raft/types.ts";
 import type { Consensus, ConsensusHost } from "../../core/replica/consensus-port.ts";

@@ -1,7 +1,7 @@
 /** The number of background jobs that have stopped or keep failing, and of dead letters. */
-import type { DeadLetters } from "../../core/api/v1/jobs/failure-scans.ts";
-import type { FoundProblem } from "../../core/api/v1/jobs/find-problems.ts";
-import type { JobKind } from "../../core/api/v1/jobs/job-problems.ts";
+import type { DeadLetters } from "../../core/health/failure-scans.ts";
+import type { FoundProblem } from "../../core/health/find-problems.ts";
+import type { JobKind } from "../../core/leader/runner-problems.ts";
 import { namespaceLabel, seriesOfStores } from "./named-series.ts";
 import type { Labels, Page } from "./page.ts";
 

@@ -1,5 +1,5 @@
 /** Metrics of the default store and the namespaces. Every metric in these tables covers both. */
-import { recordBytes } from "../../core/api/v1/idempotency/record-space.ts";
+import { recordBytes } from "../../core/replica/record-space.ts";
 import { historyBytes, oldestChangeMs } from "../../core/replica/history-budget.ts";
 import type { Keyspace } from "../../core/replica/keyspace.ts";
 import type { Replica } from "../../core/replica/replica.ts";

@@ -1,6 +1,6 @@
 /** Metrics of push delivery and subscriptions, summed over the default store and all namespaces. */
-import type { PushStats } from "../../core/api/v1/jobs/push-stats.ts";
-import type { SubscriptionStats } from "../../core/api/v1/jobs/subscription-job.ts";
+import type { PushStats } from "../../core/leader/push-stats.ts";
+import type { SubscriptionStats } from "../../core/leader/subscription-runner.ts";
 import type { Page } from "./page.ts";
 import { runningTotal } from "./running-total.ts";
 

@@ -19,7 +19,7 @@ import {
   stalledText,
   shortServiceLines,
   unknownServiceLines,
-} from "../../client/diagnosis/incident.ts";
+} from "../../diagnosis/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { type ApiCall, send } from "../api.ts";

@@ -1,5 +1,5 @@
 /** Members with their role, lag, size and alarms. */
-import { buildOf } from "../../client/diagnosis/incident.ts";
+import { buildOf } from "../../diagnosis/incident.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { MEMBER_LIST, v3Write } from "../api.ts";
 import { NAMESPACE } from "../base.ts";

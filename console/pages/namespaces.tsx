@@ -1,6 +1,6 @@
 /** The namespaces with their usage and limits, and links to their consoles. Only administrators of the cluster can list them. */
 import { useEffect } from "preact/hooks";
-import { type FailureCounts, failuresText } from "../../client/diagnosis/incident.ts";
+import { type FailureCounts, failuresText } from "../../diagnosis/incident.ts";
 import { NAMESPACE } from "../base.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { DEFAULT_STORE, type ListedNamespace, type NamespacePage, listNamespaces, statusOf } from "../parts/namespaces/namespaces.ts";

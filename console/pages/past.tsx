@@ -5,7 +5,7 @@
  * that the requested state may be earlier and already compacted.
  */
 import { useState } from "preact/hooks";
-import { momentIn } from "../../client/diagnosis/moments.ts";
+import { momentIn } from "../../diagnosis/moments.ts";
 import { keyAt, nameAt } from "../key-value.ts";
 import { DeletedKeys } from "../parts/keys/deleted-keys.tsx";
 import { Failure, insteadOf } from "../parts/failure.tsx";

@@ -1,6 +1,6 @@
 /** The state of all services, and the page of one: its state, its present and past instances, and the statements about it. */
 import { useEffect, useMemo, useState } from "preact/hooks";
-import type { ServiceRecords } from "../../client/diagnosis/incident.ts";
+import type { ServiceRecords } from "../../diagnosis/incident.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { markedBy } from "../../core/recipes/registry/maintenance.ts";
 import { nameAt } from "../key-value.ts";

@@ -13,7 +13,7 @@ function two(seconds: number, large: number, largeName: string, small: number, s
   return `${Math.floor(seconds / large)} ${largeName}${rest === 0 ? "" : ` ${rest} ${smallName}`}`;
 }
 
-export { size } from "../../client/diagnosis/space.ts";
+export { size } from "../../diagnosis/space.ts";
 
 /** @returns text such as `1 key` or `3,012 keys` */
 export function counted(count: number, one: string, many = `${one}s`): string {

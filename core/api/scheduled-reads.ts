@@ -12,7 +12,7 @@
 import { errWaitCanceled } from "../errors.ts";
 import type { KeyList } from "../store/command.ts";
 import { FEW_BYTES } from "../store/mvcc/read-budget.ts";
-import { type Requester, awaitsResponse, flowOf } from "./requester.ts";
+import { type Requester, awaitsResponse, flowOf } from "../access/requester.ts";
 import type { MemoryLimits } from "./memory-limits.ts";
 import { type Scheduler, BUDGET_MS } from "../flow/scheduler.ts";
 

@@ -4,7 +4,7 @@ import { ascii } from "../bytes/bytes.ts";
 import { MemoryLimits } from "./memory-limits.ts";
 import { STALL_MS, SlicedReply } from "./sliced-reply.ts";
 import type { Pause } from "../flow/scheduler.ts";
-import { flowOf } from "./requester.ts";
+import { flowOf } from "../access/requester.ts";
 import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 test("shed() aborts responses at every stage", async () => {

@@ -7,7 +7,7 @@ import { UNTHROTTLED } from "./chunk-throttle.ts";
 import type { MemoryLimits } from "./memory-limits.ts";
 import type { Scheduler } from "../flow/scheduler.ts";
 import type { Flow } from "../flow/fair-queue.ts";
-import { flowOf } from "./requester.ts";
+import { flowOf } from "../access/requester.ts";
 import type { Steps } from "../flow/steps.ts";
 
 /** How long history is retained for one response. A slower client gets the remainder only if no compaction removes it. */

@@ -4,7 +4,7 @@
  *
  *     /quorate/grants/<entry>    the key itself never exists
  *
- * The state machine does not interpret them. The member that proposes a command does: see core/api/auth/role-access.ts.
+ * The state machine does not interpret them. The member that proposes a command does: see core/access/role-access.ts.
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";

@@ -6,7 +6,7 @@
  * - `append`: new keys whose names the store completes
  * - `create`: a key, on condition that it does not exist
  * - `put`: a key, whether it exists or not
- * - `checkedPut`, `checkedDelete`: only a write that the recipe itself would make, see core/api/auth/recipe-steps.ts
+ * - `checkedPut`, `checkedDelete`: only a write that the recipe itself would make, see core/access/recipe-steps.ts
  * - `manage`: operations that keys cannot express, such as transferring leadership
  */
 export type Change = "append" | "create" | "put" | "delete" | "checkedPut" | "checkedDelete" | "manage";

@@ -7,7 +7,7 @@ import { StateMachine } from "../../core/store/state-machine.ts";
 import { putOf } from "../../test/helpers/sample-backup.ts";
 import { removeTempDir, tempDir } from "../../test/helpers/temp-dir.ts";
 import { withSavedState } from "../snapshot/open-saved.ts";
-import { statusShown } from "../snapshot/status.ts";
+import { statusShown } from "../cli/commands/cluster/snapshot-status.ts";
 import { parseName } from "./backup-names.ts";
 import type { BackupRecord } from "./backup-record.ts";
 import { BackupSchedule, type ScheduleOptions } from "./backup-schedule.ts";

@@ -7,12 +7,12 @@ import { type QuorateError, isQuorateError, isReason } from "../../core/errors.t
 import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { printError } from "../visible-text.ts";
-import { type ClientSettings, DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "./connection/client-settings.ts";
-import { Cluster, type StatusReply } from "./connection/cluster.ts";
-import { contextValues } from "./connection/contexts.ts";
-import { callEach } from "./connection/each-endpoint.ts";
-import { hideOutages } from "./connection/outage-log.ts";
-import { CommandError, EXIT, NotFoundError, runnerExit } from "./exit-codes.ts";
+import { type ClientSettings, DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "../connection/client-settings.ts";
+import { Cluster, type StatusReply } from "../connection/cluster.ts";
+import { contextValues } from "../connection/contexts.ts";
+import { callEach } from "../connection/each-endpoint.ts";
+import { hideOutages } from "../connection/outage-log.ts";
+import { CommandError, EXIT, NotFoundError, runnerExit } from "../exit-codes.ts";
 import { NamespaceHint } from "./namespace-hint.ts";
 import { Printer } from "./output/printer.ts";
 

@@ -1,8 +1,8 @@
 /** Points a user to the namespaces when a command finds nothing in the default store, because apps keep their data in namespaces. */
 import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
 import { printError } from "../visible-text.ts";
-import type { Cluster } from "./connection/cluster.ts";
-import { listNamespaces } from "./connection/namespaces.ts";
+import type { Cluster } from "../connection/cluster.ts";
+import { listNamespaces } from "../connection/namespaces.ts";
 import { addressedStore, endpointsFlag, namesText } from "./whole-cluster.ts";
 
 /** The note of one command, on standard error. */

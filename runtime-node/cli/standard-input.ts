@@ -1,6 +1,6 @@
 /** Reads standard input: all of its bytes, or lines of text. */
 import { fstatSync } from "node:fs";
-import { CommandError, EXIT } from "./exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 
 /** A stream of buffers. */
 export type Input = AsyncIterable<unknown>;

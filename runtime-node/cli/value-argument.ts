@@ -1,5 +1,5 @@
 /** Checks a value that is given on the command line. */
-import { CommandError, EXIT } from "./exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 
 /**
  * Node replaces the bytes of an argument that are not UTF-8 by U+FFFD, and so does `npx` before it. The original is then unknown.

@@ -7,9 +7,9 @@ import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { printError } from "../visible-text.ts";
-import { Cluster } from "./connection/cluster.ts";
-import { listNamespaces, namespaceEndpoint, namespaceIn, namespaceSettings } from "./connection/namespaces.ts";
-import { CommandError } from "./exit-codes.ts";
+import { Cluster } from "../connection/cluster.ts";
+import { listNamespaces, namespaceEndpoint, namespaceIn, namespaceSettings } from "../connection/namespaces.ts";
+import { CommandError } from "../exit-codes.ts";
 
 /** Number of namespaces that a message names. */
 const NAMES_MAX = 10;

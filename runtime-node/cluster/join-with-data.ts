@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
 import type { RaftConsensus } from "../../core/replica/raft-consensus.ts";
-import type { StatusReply } from "../cli/connection/cluster.ts";
+import type { StatusReply } from "../connection/cluster.ts";
 import type { Settings } from "../config/settings.ts";
 import { clusterIdOf } from "./ids.ts";
 import type { JoinOptions } from "./join.ts";

@@ -1,6 +1,6 @@
 /** When a joining member may remove another one, for replies that are hard to get from real members. */
 import { expect, test } from "vitest";
-import type { Cluster, MemberMessage } from "../cli/connection/cluster.ts";
+import type { Cluster, MemberMessage } from "../connection/cluster.ts";
 import { createLogger } from "../observability/logger.ts";
 import { registerMember } from "./register-member.ts";
 

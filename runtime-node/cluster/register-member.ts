@@ -1,8 +1,8 @@
 /** Adds a member without a log to a cluster through the membership API, in place of its former self if there is one. */
-import type { IncidentReport } from "../../core/api/v1/history/incident-report.ts";
+import type { IncidentReport } from "../../core/health/incident-report.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
-import type { Cluster, MemberMessage, MembersReply } from "../cli/connection/cluster.ts";
+import type { Cluster, MemberMessage, MembersReply } from "../connection/cluster.ts";
 import type { Logger } from "../observability/logger.ts";
 import { type NamedMember, sameUrls } from "./initial-cluster.ts";
 

@@ -1,6 +1,6 @@
 /** All duration parsers accept the same syntax. */
 import { expect, test } from "vitest";
-import { momentIn } from "../../client/diagnosis/moments.ts";
+import { momentIn } from "../../diagnosis/moments.ts";
 import { durationField } from "../../core/api/v1/framework/fields.ts";
 import { timeOf } from "../../core/api/v1/history/since.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";

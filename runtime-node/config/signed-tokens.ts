@@ -1,7 +1,7 @@
 /** Parses `--auth-token`: the kind of tokens that users get, and the keys to sign them. */
 import { type KeyObject, createPrivateKey, createPublicKey } from "node:crypto";
 import { readFileSync } from "node:fs";
-import type { SignedTokens } from "../../core/api/auth/signed-tokens.ts";
+import type { SignedTokens } from "../../core/access/signed-tokens.ts";
 import { ConfigError } from "./config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { pemBlocks } from "../tls/pem.ts";

@@ -2,7 +2,7 @@
 import { readFile } from "node:fs/promises";
 import type * as z from "zod";
 import { trustedIssuers } from "../../adapters/jwt/issuer-schema.ts";
-import type { PlatformIdentities } from "../../core/api/auth/platform-identities.ts";
+import type { PlatformIdentities } from "../../core/access/platform-identities.ts";
 import { ConfigError } from "./config-error.ts";
 import type { Logger } from "../observability/logger.ts";
 import { throttleLog } from "../observability/log-throttle.ts";

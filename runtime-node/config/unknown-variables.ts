@@ -1,5 +1,5 @@
 /** Refuses variables that look like settings but are none, because a misspelled one may be the rule that protects the store. */
-import { CLIENT_VARIABLES } from "../cli/connection/client-variables.ts";
+import { CLIENT_VARIABLES } from "../connection/client-variables.ts";
 import { ConfigError } from "./config-error.ts";
 import { PREFIXES, type SettingInputs, readVariable, settingVariables } from "./config.ts";
 import { didYouMean, suggestionFor } from "./suggestion.ts";

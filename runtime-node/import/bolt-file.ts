@@ -15,7 +15,7 @@ import {
   fnv1a,
 } from "../../core/api/etcd-file/bolt-format.ts";
 import { compareParts } from "../../core/bytes/compare-parts.ts";
-import type { CommandError } from "../cli/exit-codes.ts";
+import type { CommandError } from "../exit-codes.ts";
 import type { InputFile } from "./input-file.ts";
 
 /** Possible page sizes. The file has that of the machine that created it. */

@@ -22,7 +22,7 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { CommandError } from "../cli/exit-codes.ts";
+import { CommandError } from "../exit-codes.ts";
 import { readEtcdDatabase } from "./etcd-database.ts";
 import { InputFile } from "./input-file.ts";
 import type { LeftOut, Pair } from "./source.ts";

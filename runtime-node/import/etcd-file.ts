@@ -18,7 +18,7 @@ import type { MessageTable } from "../../core/api/v3/codec/message-table.ts";
 import { protobufDecoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { type ReadVersion, makeTombstone } from "../../core/store/mvcc/version.ts";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { BoltFile } from "./bolt-file.ts";
 import { hashInThread } from "./hash-thread.ts";
 import { type InputFile, WINDOWED_READ_MAX } from "./input-file.ts";

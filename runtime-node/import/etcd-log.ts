@@ -33,7 +33,7 @@ import { protobufDecoder } from "../../core/api/v3/codec/protobuf-codec.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import type { CommandAuth } from "../../core/store/auth/auth-change.ts";
 import type { CommandBody } from "../../core/store/command.ts";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { InputFile } from "./input-file.ts";
 
 const FRAME_BYTES = 8;

@@ -18,7 +18,7 @@ import { SnapshotCursor } from "../../core/store/snapshot/snapshot-cursor.ts";
 import { type SinkFactory, readSnapshotInto, snapshotHash } from "../../core/store/snapshot/snapshot-reader.ts";
 import type { SnapshotState } from "../../core/store/snapshot/snapshot.ts";
 import { StateMachine } from "../../core/store/state-machine.ts";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { type SavedFile, type SavedState, savedState } from "../snapshot/saved-state.ts";
 import { savedInMemory } from "../snapshot/state-in-memory.ts";
 import { EtcdFile, type HashCheck, hashOf, readVerified } from "./etcd-file.ts";

@@ -5,7 +5,7 @@
 import { closeSync, fstatSync, openSync, readFileSync, readSync } from "node:fs";
 import { freemem, tmpdir } from "node:os";
 import { gunzipSync } from "node:zlib";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { chunkDecoder, decodeText } from "../config/saved-text.ts";
 import { OverflowFile } from "./overflow-file.ts";
 

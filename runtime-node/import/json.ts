@@ -3,7 +3,7 @@
  * and the v2 API of etcd. Lines are read one by one; a document with several lines is loaded into memory.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import type { InputFile } from "./input-file.ts";
 import { isTree, nodesIn } from "./v2-tree.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "./source.ts";

@@ -9,7 +9,7 @@ import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { parseConfigValue } from "../../core/recipes/config/values.ts";
 import { INEXACT_YAML_NUMBER, isExactYamlNumber } from "../../core/recipes/config/yaml-numbers.ts";
 import { isWellFormed } from "../../core/values/text.ts";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { lookAlikeIn } from "../config/look-alikes.ts";
 import { adviceAt, problemIn } from "../config/yaml-advice.ts";
 import { UNCHECKED_NAMES, expandAliases } from "../config/yaml-aliases.ts";

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 
 /** Threshold for spilling to the file. */
 const MEMORY_BYTES_MAX = 8 << 20;

@@ -4,7 +4,7 @@ import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { parseExactly } from "../../core/exact-json.ts";
 import { parseConfigValue } from "../../core/recipes/config/values.ts";
-import { readConfigValues } from "./config-values.ts";
+import { readConfigValues } from "../cli/import/config-values.ts";
 import { InputFile } from "./input-file.ts";
 import { printedJson, printedLines } from "./printed-config.ts";
 import { type Format, readSource } from "./read-source.ts";

@@ -1,6 +1,6 @@
 /** Detects the format of an import by its content and its name, unless --format is given. */
 import { basename } from "node:path";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { isBackup } from "../snapshot/backup-file.ts";
 import { isBolt } from "./bolt-file.ts";
 import { readEtcdDatabase } from "./etcd-database.ts";

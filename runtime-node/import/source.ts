@@ -2,7 +2,7 @@
 
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { SavedState } from "../snapshot/saved-state.ts";
-import type { Users } from "./put-users.ts";
+import type { Users } from "../cli/import/put-users.ts";
 
 /** Key and value in base64, as in the JSON gateway. */
 export interface Pair {

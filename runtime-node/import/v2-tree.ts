@@ -1,7 +1,7 @@
 /** Converts etcd's response to `/v2/keys/?recursive=true` to Quorate's representation of v2 nodes: see docs/internals/architecture.md. */
 import { createHash } from "node:crypto";
 import { unsharedLeaseId } from "../../core/store/lease/shared-lease-ids.ts";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import type { Lease, Pair } from "./source.ts";
 
 export interface Tree {

@@ -11,7 +11,7 @@
  */
 import { readdirSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { CommandError, EXIT } from "../cli/exit-codes.ts";
+import { CommandError, EXIT } from "../exit-codes.ts";
 import { InputFile } from "./input-file.ts";
 import { ZooKeeperReader, adler32 } from "./zookeeper-reader.ts";
 

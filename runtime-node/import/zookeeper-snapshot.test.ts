@@ -24,7 +24,7 @@ import { gunzipSync } from "node:zlib";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { tempDir } from "../../test/helpers/temp-dir.ts";
-import { CommandError } from "../cli/exit-codes.ts";
+import { CommandError } from "../exit-codes.ts";
 import { InputFile } from "./input-file.ts";
 import type { LeftOut, Pair } from "./source.ts";
 import { readZooKeeperSnapshot } from "./zookeeper-snapshot.ts";

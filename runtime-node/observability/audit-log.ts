@@ -2,7 +2,7 @@
  * The audit log: who changed what through this member, one JSON object per line. If a line cannot be written, the error is logged and the
  * request continues: a full disk for logs must not stop the store.
  */
-import type { AuditRecord } from "../../core/api/auth/audited-member.ts";
+import type { AuditRecord } from "../../core/access/audited-member.ts";
 import { AppendedFile } from "./appended-file.ts";
 
 export class AuditLog {

@@ -1,7 +1,7 @@
 /** `PUT /config/local/log`, as in etcd: changes the log level of this member while it runs. Requires the role root. */
 import * as z from "zod";
-import type { Authenticator } from "../../core/api/auth/authenticator.ts";
-import { checkAdmin } from "../../core/api/auth/authorised-member.ts";
+import type { Authenticator } from "../../core/access/authenticator.ts";
+import { checkAdmin } from "../../core/access/authorised-member.ts";
 import type { ApiReply, ApiRequest, Route } from "../../core/api/http/exchange.ts";
 import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";

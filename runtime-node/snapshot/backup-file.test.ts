@@ -9,7 +9,7 @@ import { InputFile } from "../import/input-file.ts";
 import { readBackup as readBackupFile } from "./backup-file.ts";
 import { withSavedState } from "./open-saved.ts";
 import type { SavedState } from "./saved-state.ts";
-import { humanBytes, statusShown } from "./status.ts";
+import { humanBytes, statusShown } from "../cli/commands/cluster/snapshot-status.ts";
 
 let path = "";
 

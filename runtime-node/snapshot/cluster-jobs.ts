@@ -1,6 +1,6 @@
 /** What becomes of the jobs and tokens of all stores when a whole cluster is restored. */
 import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
-import { RECIPE_KEYS, describeJobs, planRestoredJobs, restoreCommandOf } from "../../core/api/v1/jobs/restored-jobs.ts";
+import { RECIPE_KEYS, describeJobs, planRestoredJobs, restoreCommandOf } from "../../core/leader/restored-jobs.ts";
 import type { Command, CommandBody } from "../../core/store/command.ts";
 import { restoredKey } from "../../core/tokens/restored-key.ts";
 import type { SavedState } from "./saved-state.ts";

@@ -12,8 +12,8 @@ import { environmentProxy } from "../../adapters/outbound/environment-proxy.ts";
 import type { Token } from "../../client/transport/http-store.ts";
 import { SNAPSHOT_FORMAT, type SnapshotFormat } from "../../core/api/v3/services/snapshot-format.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
-import type { Login } from "../cli/connection/credentials.ts";
-import { connectionProblem } from "../cli/connection/connection-problem.ts";
+import type { Login } from "../connection/credentials.ts";
+import { connectionProblem } from "../connection/connection-problem.ts";
 
 const SNAPSHOT = "/v3/maintenance/snapshot";
 const AUTHENTICATE = "/v3/auth/authenticate";

@@ -2,8 +2,8 @@
 import { beforeEach, expect, test, vi } from "vitest";
 import { revokeToken } from "../../client/tokens/tokens.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
-import { DERIVED_REVOCATIONS_MAX, REVOKED_DESCENDANTS_MAX } from "../../core/api/auth/derived-revocations.ts";
-import { DERIVED_ENTRIES, entriesBelow } from "../../core/api/auth/revoked-tokens.ts";
+import { DERIVED_REVOCATIONS_MAX, REVOKED_DESCENDANTS_MAX } from "../../core/access/derived-revocations.ts";
+import { DERIVED_ENTRIES, entriesBelow } from "../../core/access/revoked-tokens.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import { putOp, txnOf } from "../../core/recipes/requests.ts";

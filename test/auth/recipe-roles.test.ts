@@ -1,4 +1,4 @@
-/** Roles in recipe terms, listings, new tokens and idempotency keys, over HTTP. Each verb is tested in core/api/auth/scoped-verbs.test.ts. */
+/** Roles in recipe terms, listings, new tokens and idempotency keys, over HTTP. Each verb is tested in core/access/scoped-verbs.test.ts. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listAllServices, listSchedules } from "../../client/operations/listings.ts";
 import { connectAll } from "../../client/all.ts";

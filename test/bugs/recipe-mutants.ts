@@ -23,25 +23,25 @@ export const RECIPE_BUGS: readonly Mutant[] = [
   {
     id: "permission-alters-message",
     what: "a consumer may change the body of a message",
-    edits: [{ file: "core/api/auth/recipe-steps.ts", find: " && bodyOf(moved) === bodyOf(put)", replace: "" }],
-    detectedBy: { file: "core/api/auth/scoped-verbs.test.ts", name: "alter a message" },
+    edits: [{ file: "core/access/recipe-steps.ts", find: " && bodyOf(moved) === bodyOf(put)", replace: "" }],
+    detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "alter a message" },
   },
   {
     id: "permission-lowers-fence",
     what: "a caller that may only advance a fence may lower it",
-    edits: [{ file: "core/api/auth/recipe-steps.ts", find: "BigInt(by.value) >", replace: "BigInt(by.value) !==" }],
-    detectedBy: { file: "core/api/auth/scoped-verbs.test.ts", name: "lower the fence" },
+    edits: [{ file: "core/access/recipe-steps.ts", find: "BigInt(by.value) >", replace: "BigInt(by.value) !==" }],
+    detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "lower the fence" },
   },
   {
     id: "permission-opens-manual-condition",
     what: "a producer may open a manual condition",
-    edits: [{ file: "core/api/auth/recipe-steps.ts", find: 'return old.kind !== "manual";', replace: "return true;" }],
-    detectedBy: { file: "core/api/auth/scoped-verbs.test.ts", name: "open a manual condition" },
+    edits: [{ file: "core/access/recipe-steps.ts", find: 'return old.kind !== "manual";', replace: "return true;" }],
+    detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "open a manual condition" },
   },
   {
     id: "push-accepts-other-report",
     what: "a cached report of another run acknowledges a job",
-    edits: [{ file: "core/api/v1/jobs/push-failure.ts", find: "report.id === id", replace: "true" }],
+    edits: [{ file: "core/leader/push-failure.ts", find: "report.id === id", replace: "true" }],
     detectedBy: { file: "test/client/jobs/job-protocol.test.ts", name: "the report of another run" },
   },
   {
@@ -53,7 +53,7 @@ export const RECIPE_BUGS: readonly Mutant[] = [
   {
     id: "push-id-shared-by-apps",
     what: "two apps send the same webhook-id, so a receiver discards one message as a duplicate",
-    edits: [{ file: "core/api/v1/jobs/push-attempt.ts", find: "msg_${nonce}_", replace: "msg_${queue}_" }],
+    edits: [{ file: "core/leader/push-attempt.ts", find: "msg_${nonce}_", replace: "msg_${queue}_" }],
     detectedBy: { file: "test/client/push/push.test.ts", name: "two apps do not share a webhook-id" },
   },
   {

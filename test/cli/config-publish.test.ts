@@ -6,7 +6,7 @@ import * as z from "zod";
 import { type FullClient, connectAll, publishConfig, readConfig } from "../../client/all.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { changesTo } from "../../runtime-node/cli/commands/recipes/config-difference.ts";
-import { readConfigValues } from "../../runtime-node/import/config-values.ts";
+import { readConfigValues } from "../../runtime-node/cli/import/config-values.ts";
 import { InputFile } from "../../runtime-node/import/input-file.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { type DeployedServer, startDeployed } from "../helpers/start-deployed.ts";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { parseEnv } from "node:util";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { ServiceRecords } from "../../client/diagnosis/incident.ts";
+import type { ServiceRecords } from "../../diagnosis/incident.ts";
 import { backdateExpiries } from "../helpers/backdate-expiries.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { quorate } from "../helpers/namespace-lab.ts";

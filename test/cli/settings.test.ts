@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { statSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { isSecure, readClientSettings, urlOf } from "../../runtime-node/cli/connection/client-settings.ts";
+import { isSecure, readClientSettings, urlOf } from "../../runtime-node/connection/client-settings.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";

@@ -1,7 +1,7 @@
 /** An application with push delivery and a nightly job is left alone for two days, with authentication and default settings. */
 import { expect, onTestFinished, test } from "vitest";
 import { type FullClient, verifyDelivery } from "../../client/all.ts";
-import type { Incident } from "../../client/diagnosis/incident.ts";
+import type { Incident } from "../../diagnosis/incident.ts";
 import { STARTED_AT } from "../../testing/memory-member.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";

@@ -1,5 +1,5 @@
 /** An authenticator for tests of the API: it stores passwords in plain text and numbers its tokens. */
-import { Authenticator } from "../../core/api/auth/authenticator.ts";
+import { Authenticator } from "../../core/access/authenticator.ts";
 import type { Member } from "../../core/replica/member.ts";
 
 export function localAuthenticator(member: Member, wallMs = (): number => 0): Authenticator {

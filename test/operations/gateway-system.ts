@@ -8,7 +8,7 @@ import { Hono } from "hono";
 import { expect } from "vitest";
 import { z } from "zod";
 import { type FullClient, connectAll } from "../../client/all.ts";
-import type { Incident } from "../../client/diagnosis/incident.ts";
+import type { Incident } from "../../diagnosis/incident.ts";
 import type { ExpiredService } from "../../core/recipes/registry/expired-service.ts";
 import { attenuate } from "../../core/tokens/scoped-token.ts";
 import { config } from "../../quorate-client/hono/config.ts";

@@ -7,7 +7,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { SUSTAINED_MS } from "../../core/api/usage/activity.ts";
+import { SUSTAINED_MS } from "../../core/access/activity.ts";
 import { type Alert, hasPromtool } from "../helpers/firing-alerts.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import { StoreAt } from "../helpers/namespace-lab.ts";

@@ -1,7 +1,7 @@
 /** The share of idempotency keys, and the report of what takes the space, in a namespace on Node and on Workers. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { connect } from "../../client/all.ts";
-import { type Incident, incidentLines } from "../../client/diagnosis/incident.ts";
+import { type Incident, incidentLines } from "../../diagnosis/incident.ts";
 import { NAMESPACE, signIn } from "../helpers/deployment.ts";
 import { type DeployedServer, startDeployed, startDeployedWorker } from "../helpers/start-deployed.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";

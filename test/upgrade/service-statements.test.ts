@@ -1,7 +1,7 @@
 /** Required and retired services in a cluster with members of 0.9, which know neither, and after a rollback to it. */
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import type { ServiceRecords } from "../../client/diagnosis/incident.ts";
+import type { ServiceRecords } from "../../diagnosis/incident.ts";
 import { StoreAt, quorate } from "../helpers/namespace-lab.ts";
 import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";

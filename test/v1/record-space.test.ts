@@ -1,7 +1,7 @@
 /** The size of the records of idempotency keys, and their share of the quota. */
 import { expect, test } from "vitest";
-import { AuthorisedMember } from "../../core/api/auth/authorised-member.ts";
-import { judgeRecords, recordBytes } from "../../core/api/v1/idempotency/record-space.ts";
+import { AuthorisedMember } from "../../core/access/authorised-member.ts";
+import { judgeRecords, recordBytes } from "../../core/replica/record-space.ts";
 import { DEDUP_PREFIX } from "../../core/recipes/dedup.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
 import type { SeenFacts } from "../../core/replica/member-facts.ts";

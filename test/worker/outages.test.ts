@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import WebSocket from "ws";
-import { SUSTAINED_MS } from "../../core/api/usage/activity.ts";
+import { SUSTAINED_MS } from "../../core/access/activity.ts";
 import { StoreAt } from "../helpers/namespace-lab.ts";
 import { WORKER_VARS, startClosedWorker } from "../helpers/start-deployed.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";

@@ -1,7 +1,7 @@
 /** Problems that need attention, the worst first, each with a link to its page. */
 import { isQuorateError } from "../../../core/errors.ts";
-import { type Diagnosis, farClockLines, uncheckedLines } from "../../../client/diagnosis/diagnosis.ts";
-import { type Incident, expiringAppLines, rotatedAppLines, upgradeHoldLines, versionLines } from "../../../client/diagnosis/incident.ts";
+import { type Diagnosis, farClockLines, uncheckedLines } from "../../../diagnosis/diagnosis.ts";
+import { type Incident, expiringAppLines, rotatedAppLines, upgradeHoldLines, versionLines } from "../../../diagnosis/incident.ts";
 import { useEffect, useMemo } from "preact/hooks";
 import { waitQueuesOf, waitsIn, displayName } from "../../../core/recipes/locks/holders.ts";
 import { NAMESPACE } from "../../base.ts";

@@ -1,7 +1,7 @@
 /** The verdict of `quorate doctor`, from the incident reports of all members that this browser reaches. The header keeps it up to date. */
 import { signal as valueSignal } from "@preact/signals";
-import { type Diagnosis, diagnose, withVerdict } from "../../../client/diagnosis/diagnosis.ts";
-import type { Incident } from "../../../client/diagnosis/incident.ts";
+import { type Diagnosis, diagnose, withVerdict } from "../../../diagnosis/diagnosis.ts";
+import type { Incident } from "../../../diagnosis/incident.ts";
 import { isTransient } from "../../../core/recipes/retry.ts";
 import { MEMBER_LIST, addressesOf, isLeaderless, probeMembers, send } from "../../api.ts";
 import { STORE } from "../../base.ts";

@@ -1,7 +1,7 @@
 /** The full incident report, which has the problems of services, jobs and queues. The header keeps it up to date. */
 import { signal as valueSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { Incident } from "../../../client/diagnosis/incident.ts";
+import type { Incident } from "../../../diagnosis/incident.ts";
 import { send } from "../../api.ts";
 import { type Polled, usePoll } from "../poll.ts";
 

@@ -2,8 +2,8 @@
  * The outages of applications in a full incident report. Its own verdict includes them too, but the console does not use that one: it
  * judges the cluster more often, and by the brief reports of all members.
  */
-import { withVerdict } from "../../../client/diagnosis/diagnosis.ts";
-import { type Incident, expiringAppLines, failingNamespaces, isOutage, revokedAppLines } from "../../../client/diagnosis/incident.ts";
+import { withVerdict } from "../../../diagnosis/diagnosis.ts";
+import { type Incident, expiringAppLines, failingNamespaces, isOutage, revokedAppLines } from "../../../diagnosis/incident.ts";
 import { STORE } from "../../base.ts";
 import { counted } from "../units.ts";
 

@@ -1,5 +1,5 @@
 /** The counts in the navigation. They leave out warnings, because a count that is always there would soon be overlooked. */
-import type { Incident } from "../../../client/diagnosis/incident.ts";
+import type { Incident } from "../../../diagnosis/incident.ts";
 import type { PageEntry } from "../../pages.ts";
 import { counted } from "../units.ts";
 import { diagnosis } from "./diagnosis.ts";

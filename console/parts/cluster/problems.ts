@@ -14,7 +14,7 @@ import {
   revokedAppLines,
   shortServiceLines,
   unknownServiceLines,
-} from "../../../client/diagnosis/incident.ts";
+} from "../../../diagnosis/incident.ts";
 import { counted } from "../units.ts";
 import { timeText } from "../when.tsx";
 import { namespacesByOutage, splitDown } from "./outages.ts";

@@ -1,5 +1,5 @@
 /** What takes the space of each store that is nearly full, and how to free it. */
-import { type StoreSpace, spaceSummary } from "../../../client/diagnosis/space.ts";
+import { type StoreSpace, spaceSummary } from "../../../diagnosis/space.ts";
 import { Name } from "../name.tsx";
 import { Table } from "../table.tsx";
 import { size } from "../units.ts";

@@ -1,6 +1,6 @@
 /** The admin API of namespaces, and switching between their consoles. */
 import { signal as valueSignal } from "@preact/signals";
-import type { FailureCounts } from "../../../client/diagnosis/incident.ts";
+import type { FailureCounts } from "../../../diagnosis/incident.ts";
 import { type ApiCall, endpoints, send } from "../../api.ts";
 import { CLUSTER, NAMESPACE, NAMESPACE_PATH, STORE } from "../../base.ts";
 import { storageName, token, user } from "../../state.ts";

@@ -1,6 +1,6 @@
 /** The state of each service, from its registered and expired instances, its callers, and whether it is required or retired. */
 import type { ItemOf } from "../../../core/api/v1/reply-types.ts";
-import { type DownService, type ServiceRecords, isOutage } from "../../../client/diagnosis/incident.ts";
+import { type DownService, type ServiceRecords, isOutage } from "../../../diagnosis/incident.ts";
 import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../core/recipes/registry/expired-service.ts";
 import { isUsable, statusesToPick } from "../../../core/recipes/registry/services.ts";
 import type { Instance } from "./instances.ts";

@@ -1,5 +1,5 @@
 /** What the store remembers of instances besides their keys: which have expired, which services are down, and why each has last failed. */
-import type { ServiceRecords } from "../../../client/diagnosis/incident.ts";
+import type { ServiceRecords } from "../../../diagnosis/incident.ts";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { segmentOf } from "../../../core/recipes/names.ts";

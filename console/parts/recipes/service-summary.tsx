@@ -1,5 +1,5 @@
 /** Why a service cannot take requests, since when, who asks for it, and whether it is required. */
-import { causeText } from "../../../client/diagnosis/incident.ts";
+import { causeText } from "../../../diagnosis/incident.ts";
 import { isUsable } from "../../../core/recipes/registry/services.ts";
 import { By } from "../by.tsx";
 import { counted } from "../units.ts";

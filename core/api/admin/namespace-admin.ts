@@ -8,8 +8,8 @@ import { leaseUsage } from "../../store/lease/lease-capacity.ts";
 import { LIMIT_NAMES, type LimitName, type NamespaceLimits } from "../../store/namespace-limits.ts";
 import type { NamespaceChange } from "../../store/namespace-change.ts";
 import type { StateMachine } from "../../store/state-machine.ts";
-import type { AuditRecord } from "../auth/audited-member.ts";
-import type { Failures } from "../v1/jobs/count-failures.ts";
+import type { AuditRecord } from "../../access/audited-member.ts";
+import type { Failures } from "../../health/count-failures.ts";
 
 export const NAMESPACES_PATH = "/admin/namespaces";
 /** Maximum number of namespaces in a reply. */

@@ -4,7 +4,7 @@ import { Queue, listServices, putSchedule, readSchedule, registerService, setLim
 import { startTestStore } from "../../../test/helpers/deployed-test-store.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
-import { JOB_TICK_MS } from "./jobs/create-jobs.ts";
+import { JOB_TICK_MS } from "../../leader/create-runners.ts";
 
 let store: TestStore;
 let q: TestClient["q"];

@@ -1,5 +1,5 @@
 /**
- * The types of the API's JSON replies, for the command, the console and client/diagnosis. They are inferred from the operations' schemas.
+ * The types of the API's JSON replies, for the command, the console and the diagnosis. They are inferred from the operations' schemas.
  * The published client must not import them, because its types would then need zod.
  */
 import type { V1Operation } from "./operations.ts";

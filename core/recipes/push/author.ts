@@ -1,4 +1,4 @@
-/** Whose rights a target or a subscription runs with. The server sets these fields on every write (core/api/auth/schedule-author.ts). */
+/** Whose rights a target or a subscription runs with. The server sets these fields on every write (core/access/schedule-author.ts). */
 
 /** The limits of the scoped token, or of the rule for a platform identity, with which something was declared. */
 export interface AuthorScope {
@@ -10,7 +10,7 @@ export interface AuthorScope {
   readonly kid?: string | undefined;
   /** Set for a derived token: see `derivationOf` in core/tokens/scoped-token.ts. */
   readonly derivation?: string | undefined;
-  /** When it stops, in seconds since 1970. Releases before 0.4 stored the token's expiry here: see author-job.ts. */
+  /** When it stops, in seconds since 1970. Releases before 0.4 stored the token's expiry here: see author-runner.ts. */
   readonly exp?: number | undefined;
   /** Outlasts the token's entry in the revocation list. */
   readonly revoked?: true | undefined;

@@ -1,4 +1,4 @@
-/** Declares, reads and changes the push target of a queue. See target-keys.ts for its keys, and push-job.ts for the deliveries. */
+/** Declares, reads and changes the push target of a queue. See target-keys.ts for its keys, and push-runner.ts for the deliveries. */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errAbsent, isQuorateError } from "../../errors.ts";

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { LocalMember } from "../../../test/helpers/local-member.ts";
 import { localServices } from "../../../test/helpers/local-services.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
-import { contextAs } from "../../api/v1/jobs/job-context.ts";
+import { contextAs } from "../../leader/runner-context.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import type { AuthChange } from "../../store/auth/auth-change.ts";
 import { enqueue } from "./queue.ts";

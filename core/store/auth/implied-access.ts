@@ -1,4 +1,4 @@
-/** What a role with ranges for the keys of a recipe may do besides. Enforced like grants in recipe terms: see core/api/auth/role-access.ts. */
+/** What a role with ranges for the keys of a recipe may do besides. Enforced like grants in recipe terms: see core/access/role-access.ts. */
 import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
 import { type Common, isForDedupRecords } from "../../tokens/entry.ts";
 import { KINDS, type Need } from "../../tokens/verbs.ts";

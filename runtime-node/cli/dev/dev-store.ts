@@ -14,10 +14,10 @@ import { secureNamespace, signingSecret } from "../commands/auth/app-setup.ts";
 import { WHOLE_APP, isCurrent, issueToken } from "../commands/auth/app-token.ts";
 import { formatVariables } from "../commands/auth/env-file.ts";
 import { pathOf } from "../commands/cluster/namespace.ts";
-import { readClientSettings } from "../connection/client-settings.ts";
-import { Cluster } from "../connection/cluster.ts";
-import { namespaceSettings } from "../connection/namespaces.ts";
-import { CommandError } from "../exit-codes.ts";
+import { readClientSettings } from "../../connection/client-settings.ts";
+import { Cluster } from "../../connection/cluster.ts";
+import { namespaceSettings } from "../../connection/namespaces.ts";
+import { CommandError } from "../../exit-codes.ts";
 import { DEV_APP, devPortOf } from "./variables-file.ts";
 
 const FOLDER = ".quorate";

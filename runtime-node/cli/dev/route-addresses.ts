@@ -1,6 +1,6 @@
 /** The local addresses at which an app may serve its jobs. */
 import { connect } from "node:net";
-import { CommandError, EXIT } from "../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 
 /** The defaults of Next.js, Astro, Vite, Deno and Wrangler, and the ports that they take if those are in use. */
 export const USUAL_PORTS: readonly number[] = [3000, 3001, 3002, 4321, 5173, 5174, 8000, 8787, 8788];

@@ -1,12 +1,12 @@
 /** Prints each run of a job. It watches the store's records of attempts, because polling their list would miss some. */
-import { type AttemptRecord, attemptOut } from "../../../core/api/v1/jobs/push-log.ts";
+import { type AttemptRecord, attemptOut } from "../../../core/leader/push-log.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../../core/bytes/utf8.ts";
 import { failuresPrefix, messageErrorKey, queueOfSegment, successesPrefix } from "../../../core/recipes/push/target-keys.ts";
 import { keysUnder } from "../../../core/recipes/requests.ts";
 import { isCompacted } from "../../../core/recipes/retry.ts";
 import { objectIn } from "../../../core/recipes/stored.ts";
-import type { Cluster, StatusReply } from "../connection/cluster.ts";
+import type { Cluster, StatusReply } from "../../connection/cluster.ts";
 
 const RECIPE_KEYS = keysUnder("/quorate/" as Bytes);
 const attemptsSchema = attemptOut.array();

@@ -1,7 +1,7 @@
 /** Chooses the file from which an app reads its variables if it cannot inherit them. */
 import { existsSync, rmSync, statSync } from "node:fs";
 import { readEnvFile, updateEnvFile } from "../commands/auth/env-file.ts";
-import { CommandError, EXIT } from "../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { findOwnStore, usesWrangler } from "./wrangler-project.ts";
 
 /** Name of the app. It identifies the variables that `quorate dev` has written, even after its folder was deleted. */

@@ -6,7 +6,7 @@ import { readFileSync, readdirSync, readlinkSync } from "node:fs";
 import { createServer } from "node:net";
 import { listenHost } from "../../../adapters/node-http/listen-host.ts";
 import type { Settings } from "../../config/settings.ts";
-import { connectError } from "../connection/choose-ports.ts";
+import { connectError } from "../../connection/choose-ports.ts";
 import type { Finding } from "./finding.ts";
 
 const LISTENERS = ["listen-client-urls", "listen-peer-urls", "listen-metrics-urls"] as const;

@@ -1,5 +1,5 @@
 /** Checks the age of the last scheduled backup, by the metrics of a member. */
-import { BACKUP_INTERVALS_MAX } from "../../../core/api/v1/history/incident-setup.ts";
+import { BACKUP_INTERVALS_MAX } from "../../../core/health/incident-setup.ts";
 import type { Finding } from "./finding.ts";
 
 const ADVICE = 'Search the log of the leader for "backup failed"';

@@ -2,7 +2,7 @@
  * Compares the clocks of the members with that of this machine. A member reports its time in each reply, and the request is timed with the
  * local clock. The duration of the request limits the accuracy.
  */
-import type { Cluster } from "../connection/cluster.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 import type { Finding } from "./finding.ts";
 
 /** Clock skew at which etcd logs a warning. */

@@ -1,8 +1,8 @@
 /** Tells a member before its first start from one that has lost its data. Both have an empty data directory. */
 import { parseInitialCluster } from "../../cluster/initial-cluster.ts";
 import type { Settings } from "../../config/settings.ts";
-import { connectError } from "../connection/choose-ports.ts";
-import type { ClientSettings } from "../connection/client-settings.ts";
+import { connectError } from "../../connection/choose-ports.ts";
+import type { ClientSettings } from "../../connection/client-settings.ts";
 import { hostAndPort } from "./addresses.ts";
 import type { Finding } from "./finding.ts";
 import { endpointsOfFounders, endpointsOfMember } from "./local-member.ts";

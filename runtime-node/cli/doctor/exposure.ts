@@ -1,5 +1,5 @@
 /** Checks that a store which other machines can reach, and so is probably no experiment, has authentication and backups. */
-import type { SeenMember } from "../../../core/api/v1/history/incident-report.ts";
+import type { SeenMember } from "../../../core/health/incident-report.ts";
 import type { Finding } from "./finding.ts";
 
 const SET_PASSWORD = "Restart it with ETCD_ROOT_PASSWORD set to a password for the user root";

@@ -4,7 +4,7 @@ import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { formatUrl, parseClientUrl } from "../../config/client-url.ts";
 import type { Settings } from "../../config/settings.ts";
-import { type ClientSettings, isSecure, urlOf } from "../connection/client-settings.ts";
+import { type ClientSettings, isSecure, urlOf } from "../../connection/client-settings.ts";
 
 const LOOPBACK_OF: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 

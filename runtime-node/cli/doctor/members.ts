@@ -2,13 +2,13 @@
  * Asks every member for its view of the cluster. The members that --endpoints lacks are asked too, because a partition can only be told
  * from an outage by hearing from both sides.
  */
-import { SEPARATE_CLUSTERS, diagnose } from "../../../client/diagnosis/diagnosis.ts";
-import type { Incident } from "../../../client/diagnosis/incident.ts";
+import { SEPARATE_CLUSTERS, diagnose } from "../../../diagnosis/diagnosis.ts";
+import type { Incident } from "../../../diagnosis/incident.ts";
 import { hexId } from "../../../core/bytes/hex-id.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../connection/cluster.ts";
-import { isSecure, urlOf } from "../connection/client-settings.ts";
-import { type EndpointResult, callEach, hasLeader, namespacePathOf, readableError } from "../connection/each-endpoint.ts";
+import type { Cluster, MemberMessage, MembersReply, StatusReply } from "../../connection/cluster.ts";
+import { isSecure, urlOf } from "../../connection/client-settings.ts";
+import { type EndpointResult, callEach, hasLeader, namespacePathOf, readableError } from "../../connection/each-endpoint.ts";
 import type { Finding } from "./finding.ts";
 
 const LEADERLESS = "has no leader. Check that a majority of the members is running and can reach each other";

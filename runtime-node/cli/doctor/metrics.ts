@@ -1,6 +1,6 @@
 /** The metrics of a member, for checks whose facts no API has. */
-import type { ClientSettings } from "../connection/client-settings.ts";
-import type { Cluster } from "../connection/cluster.ts";
+import type { ClientSettings } from "../../connection/client-settings.ts";
+import type { Cluster } from "../../connection/cluster.ts";
 
 /** @returns the page in Prometheus' text format; empty if the endpoint does not serve it */
 export async function metricsAt(cluster: Cluster, endpoint: string): Promise<string> {

@@ -1,10 +1,10 @@
 /** The namespaces in commands that judge a whole cluster: their alarms, quotas and hashes, or the reason why they were not checked. */
 import type { ListedNamespace } from "../../../core/api/admin/namespace-admin.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import { humanBytes } from "../../snapshot/status.ts";
-import type { Cluster, Header } from "../connection/cluster.ts";
-import { callEach, hasLeader } from "../connection/each-endpoint.ts";
-import { listNamespaces, namespaceEndpoint, namespaceIn } from "../connection/namespaces.ts";
+import { humanBytes } from "../commands/cluster/snapshot-status.ts";
+import type { Cluster, Header } from "../../connection/cluster.ts";
+import { callEach, hasLeader } from "../../connection/each-endpoint.ts";
+import { listNamespaces, namespaceEndpoint, namespaceIn } from "../../connection/namespaces.ts";
 import type { Finding } from "./finding.ts";
 import type { Views } from "./members.ts";
 import { metricsAt } from "./metrics.ts";

@@ -4,8 +4,8 @@
  * cut-over, run it again. Until then, the source stays frozen.
  */
 import { createHash } from "node:crypto";
-import { hasAuthor } from "../../../core/api/auth/schedule-author.ts";
-import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
+import { hasAuthor } from "../../../core/access/schedule-author.ts";
+import { PAUSED_KEY } from "../../../core/leader/restore-keys.ts";
 import { type Bytes, toUint8Array } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { deleteOp, oneKey } from "../../../core/recipes/requests.ts";

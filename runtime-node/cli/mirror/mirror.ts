@@ -8,10 +8,10 @@
  *
  * Until then, the jobs of the destination are paused like those of a restored copy, because the source still runs them.
  */
-import { SIGNING_SECRET_KEY } from "../../../core/api/auth/app-namespace.ts";
-import { isSecretKey } from "../../../core/api/auth/secret-keys.ts";
-import { PAUSED_KEY } from "../../../core/api/v1/jobs/restore-keys.ts";
-import { isJob } from "../../../core/api/v1/jobs/restored-jobs.ts";
+import { SIGNING_SECRET_KEY } from "../../../core/access/app-namespace.ts";
+import { isSecretKey } from "../../../core/access/secret-keys.ts";
+import { PAUSED_KEY } from "../../../core/leader/restore-keys.ts";
+import { isJob } from "../../../core/leader/restored-jobs.ts";
 import { type Bytes, EMPTY, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../core/errors.ts";
@@ -19,7 +19,7 @@ import { hasLostRevision, isCompacted } from "../../../core/recipes/retry.ts";
 import { deleteOp, keysUnder, oneKey, putOp } from "../../../core/recipes/requests.ts";
 import { type KeyRange, type KeyValue, NO_LEASE, type Operation } from "../../../core/store/command.ts";
 import type { WatchEvent } from "../../../core/store/watch/watcher.ts";
-import { CommandError, EXIT } from "../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { type MirrorRecord, ProgressRecord, recordsAt } from "./progress-record.ts";
 import { keepRevocations } from "./revocations.ts";
 import { RECORDS, type Side } from "./side.ts";

@@ -10,7 +10,7 @@ import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
 import { foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
 import type { Operation } from "../../../core/store/command.ts";
 import { isReason } from "../../../core/errors.ts";
-import { CommandError, EXIT } from "../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { RECORDS, type Side } from "./side.ts";
 
 const record = z.object({

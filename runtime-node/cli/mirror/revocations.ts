@@ -1,5 +1,5 @@
 /** Mirrors the revocation list so that no token becomes valid again at the destination. */
-import { GENERATIONS_PREFIX, mergeGenerations } from "../../../core/api/auth/token-generations.ts";
+import { GENERATIONS_PREFIX, mergeGenerations } from "../../../core/access/token-generations.ts";
 import { NO_LEASE, type Operation } from "../../../core/store/command.ts";
 import { REVOCATION_LIST } from "../../../core/store/revocation-list.ts";
 import type { Side } from "./side.ts";

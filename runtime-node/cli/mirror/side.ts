@@ -5,7 +5,7 @@ import { type Bytes, ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import type { KeyRange, KeyValue, LeaseId, RangeRequest, RangeResult, TxnRequest } from "../../../core/store/command.ts";
 import { createdAt, foundAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
 import type { AsOf, RecipeContext } from "../../../core/recipes/client-port.ts";
-import type { Cluster, Header } from "../connection/cluster.ts";
+import type { Cluster, Header } from "../../connection/cluster.ts";
 import type { ClientStore } from "../../../client/wire/wire.ts";
 
 /** Prefix of the mirrors' own records, which are never mirrored. */

@@ -7,7 +7,7 @@
 import { type Bytes, toUint8Array } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { visible } from "../../visible-text.ts";
-import type { ClientSettings, Format } from "../connection/client-settings.ts";
+import type { ClientSettings, Format } from "../../connection/client-settings.ts";
 import { ETCDCTL_COMMANDS, goJson } from "./go-json.ts";
 import { tableOf } from "./table.ts";
 

@@ -1,6 +1,6 @@
 /** File types, which determine how values are escaped. */
 import { resolve } from "node:path";
-import { CommandError, EXIT } from "../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { type Insert, intoText } from "./escaping.ts";
 import { intoHaproxy, intoNginx, intoShell, intoToml, intoVariables } from "./quoted-files.ts";
 import { intoJson, intoMarkup, intoYaml } from "./structured-files.ts";

@@ -1,6 +1,6 @@
 /** Runs the check or the reload command of `quorate render`. */
 import { printError } from "../../visible-text.ts";
-import { inBackground } from "../commands/recipes/job.ts";
+import { inBackground } from "../run/guarded-program.ts";
 import { killAfterGrace } from "../run/process-group.ts";
 
 export interface CommandLimits {

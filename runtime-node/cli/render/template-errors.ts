@@ -3,7 +3,7 @@
  * template, and includes the message of another error only if that is known to show no value.
  */
 import { AssertionError, LiquidError, ParseError, type Token, TokenizationError, TypeGuards, UndefinedVariableError } from "liquidjs";
-import { CommandError } from "../exit-codes.ts";
+import { CommandError } from "../../exit-codes.ts";
 import { UnsafeValueError } from "./escaping.ts";
 
 /** Stops a rendering. The message shows no value. */

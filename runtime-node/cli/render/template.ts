@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { basename, dirname, resolve } from "node:path";
 import { CaptureTag, type Context, EchoTag, type Emitter, Liquid, type Template as Parsed, Value, defaultOptions, toValue } from "liquidjs";
-import { CommandError } from "../exit-codes.ts";
+import { CommandError } from "../../exit-codes.ts";
 import { decodeText } from "../../config/saved-text.ts";
 import { BEGIN, END, type Insert, UnsafeValueError, replaceMarks, scalarText } from "./escaping.ts";
 import { JsonText } from "./json-text.ts";

@@ -1,7 +1,7 @@
 /** The newest usable settings of a program. They are retained while the store is unreachable. */
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { keepTrying } from "../../../core/recipes/background-work.ts";
-import { CommandError } from "../exit-codes.ts";
+import { CommandError } from "../../exit-codes.ts";
 import { type Snapshot, type Source, followSources, isEmpty, readSources } from "../render/sources.ts";
 import { MissingSettings, type ProgramSettings, UnusableSettings, type Wanted, isSame, settingsFor } from "./program-settings.ts";
 

@@ -4,7 +4,7 @@
  */
 import { readFileSync, readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Job } from "../commands/recipes/job.ts";
+import type { Job } from "./guarded-program.ts";
 import { startGuard } from "../process-guard.ts";
 
 /** No event reports the end of a process that is not our child. */

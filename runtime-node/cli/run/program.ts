@@ -1,7 +1,7 @@
 /** A running program. New settings are applied by a restart, or by a signal if only files have changed. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type BackgroundJob, inBackground } from "../commands/recipes/job.ts";
+import { type BackgroundJob, inBackground } from "./guarded-program.ts";
 import { replaceFile } from "../render/replace-file.ts";
 import { killAfterGrace } from "./process-group.ts";
 import { type ProgramSettings, isSame } from "./program-settings.ts";

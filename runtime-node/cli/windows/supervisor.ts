@@ -1,4 +1,4 @@
-/** The process that runs a program on Windows, and terminates its process tree. supervised-job.ts explains why it exists. */
+/** The process that runs a program on Windows, and terminates its process tree. supervised-program.ts explains why it exists. */
 import { spawnSync } from "node:child_process";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";

@@ -1,5 +1,5 @@
 /** Refuses flags that cannot work on Windows, before a command has done anything. */
-import { CommandError, EXIT } from "../exit-codes.ts";
+import { CommandError, EXIT } from "../../exit-codes.ts";
 import { findProgram } from "./installed.ts";
 
 /** For a flag that depends on a signal which the program can handle. @throws CommandError on Windows */

@@ -1,9 +1,9 @@
 /** The v1 API and the background jobs of one member, wired to virtual time. */
 import { nextTick } from "../../../adapters/cron/next-tick.ts";
-import { Authenticator } from "../../../core/api/auth/authenticator.ts";
+import { Authenticator } from "../../../core/access/authenticator.ts";
 import { createApp } from "../../../core/api/app/create-app.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
-import { JOB_TICK_MS, createJobs } from "../../../core/api/v1/jobs/create-jobs.ts";
+import { JOB_TICK_MS, createJobs } from "../../../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";

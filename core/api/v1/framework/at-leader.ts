@@ -7,7 +7,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { type QuorateError, errInvalidAuthToken } from "../../../errors.ts";
 import { whenAborted } from "../../../recipes/when-aborted.ts";
-import { type Caller, credentialCheckOf } from "../../auth/caller.ts";
+import { type Caller, credentialCheckOf } from "../../../access/caller.ts";
 import type { ApiReply, ApiRequest, RequestSource } from "../../http/exchange.ts";
 import { IDEMPOTENCY_KEY, SIGNIFICANT_HEADERS } from "../idempotency/idempotency-key.ts";
 import { identifyCaller } from "./callers.ts";

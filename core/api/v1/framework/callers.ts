@@ -2,8 +2,8 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import { commonOf, entryPermits } from "../../../tokens/entry.ts";
-import { hasPassword } from "../../auth/authenticator.ts";
-import type { Caller, ResolvedCaller } from "../../auth/caller.ts";
+import { hasPassword } from "../../../access/authenticator.ts";
+import type { Caller, ResolvedCaller } from "../../../access/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
 import type { Call } from "./operation.ts";
 import { RequestCredentials } from "./request-credentials.ts";

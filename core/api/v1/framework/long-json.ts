@@ -5,7 +5,7 @@ import { hasCachedJson, stringify } from "../../../json/dense-values.ts";
 import type { KeyList } from "../../../store/command.ts";
 import { hasLazyList, mayBeLong } from "../../../store/long-result.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
-import { hasLeft } from "../../requester.ts";
+import { hasLeft } from "../../../access/requester.ts";
 import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
 import { json } from "./reply.ts";
 import type { V1Services } from "./services.ts";

@@ -11,7 +11,7 @@ import { touchTxn } from "../../../store/auth/touched-keys.ts";
 import type { KeyRange, TxnRequest } from "../../../store/command.ts";
 import { type Entry, accessesOf, commonOf, entryPermits, parseEntry, textsOf } from "../../../tokens/entry.ts";
 import { KINDS, type Need } from "../../../tokens/verbs.ts";
-import { changesOf } from "../../auth/scoped-changes.ts";
+import { changesOf } from "../../../access/scoped-changes.ts";
 import { type ConditionHeaders, conditionsOf } from "./conditions.ts";
 import type { Call, Operation } from "./operation.ts";
 import { messageOf } from "./wire.ts";

@@ -8,7 +8,7 @@ export interface OperationGroup {
   readonly tag: string;
   /**
    * Marks writes as built by a recipe of the server. The permission check then trusts their values, instead of recognizing each as a step
-   * of the recipe (core/api/auth/recipe-steps.ts). Set it only if a caller cannot choose the keys and values freely.
+   * of the recipe (core/access/recipe-steps.ts). Set it only if a caller cannot choose the keys and values freely.
    */
   readonly writesAsRecipe?: true;
   /**

@@ -22,7 +22,7 @@
 import type * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
-import type { ResolvedCaller } from "../../auth/caller.ts";
+import type { ResolvedCaller } from "../../../access/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import type { MemberStore } from "../../member-store.ts";
 import type { Steps } from "../../../flow/steps.ts";

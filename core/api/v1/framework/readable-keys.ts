@@ -1,7 +1,7 @@
 /** Reads the keys of a listing as far as the caller may see them. */
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import { readOf } from "../../../recipes/requests.ts";
-import { readableIn } from "../../auth/readable-ranges.ts";
+import { readableIn } from "../../../access/readable-ranges.ts";
 import type { Call } from "./operation.ts";
 
 type Reader = Pick<Call, "caller" | "services" | "member" | "store" | "signal">;

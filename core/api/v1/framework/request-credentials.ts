@@ -1,7 +1,7 @@
 /** The credentials of a v1 request: from the `Authorization` header, or from `?token=` where only a link can be used. */
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import type { ApiRequest, Credentials, RequestSource } from "../../http/exchange.ts";
-import { hasLeft } from "../../requester.ts";
+import { hasLeft } from "../../../access/requester.ts";
 import { decodeBytes } from "./percent.ts";
 
 /** The query without the token, which may have changed by the time a request is repeated. */

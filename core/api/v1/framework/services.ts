@@ -10,14 +10,14 @@ import type { HostWithLeasePolicy, LeasePolicy } from "../../../recipes/session/
 import type { Member } from "../../../replica/member.ts";
 import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
-import type { Authenticator } from "../../auth/authenticator.ts";
+import type { Authenticator } from "../../../access/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import type { OpenRequests } from "../../http/open-requests.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
-import { judgeRecords } from "../idempotency/record-space.ts";
-import type { JobProblem } from "../jobs/job-problems.ts";
+import { judgeRecords } from "../../../replica/record-space.ts";
+import type { JobProblem } from "../../../leader/runner-problems.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import type { MemberStoreOptions } from "../../member-store.ts";

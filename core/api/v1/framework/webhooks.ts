@@ -1,4 +1,4 @@
-/** The `webhooks` of the OpenAPI document: the request that the store sends to a push target (jobs/push-attempt.ts). */
+/** The `webhooks` of the OpenAPI document: the request that the store sends to a push target (core/leader/push-attempt.ts). */
 
 const schema = { type: "string" };
 const header = (name: string, description: string, required = true): object => ({ name, in: "header", required, description, schema });

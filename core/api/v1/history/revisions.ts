@@ -2,8 +2,8 @@
 import * as z from "zod";
 import { isQuorateError } from "../../../errors.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import { checkUser } from "../../auth/before-proposing.ts";
-import { nameOf } from "../../auth/caller.ts";
+import { checkUser } from "../../../access/before-proposing.ts";
+import { nameOf } from "../../../access/caller.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt } from "./since.ts";

@@ -4,7 +4,7 @@ import { checkValues, configPrefix, keyIn, schemaIn, schemaKey } from "../../../
 import { isName, nameOfKey } from "../../../recipes/names.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import type { CommandSession, KeyValue, Operation, TxnResult } from "../../../store/command.ts";
-import { readKey } from "../../read-keys.ts";
+import { readKey } from "../../../replica/read-keys.ts";
 import { MemberStore } from "../../member-store.ts";
 import { type ConditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import type { Call } from "../framework/operation.ts";

@@ -15,7 +15,7 @@ import { errKeyReused } from "../../../errors.ts";
 import type { DedupLayout, DedupParts } from "../../../recipes/dedup-parts.ts";
 import { rangeOp } from "../../../recipes/requests.ts";
 import type { Operation } from "../../../store/command.ts";
-import type { Caller } from "../../auth/caller.ts";
+import type { Caller } from "../../../access/caller.ts";
 import { senderOf } from "./idempotency-key.ts";
 
 const SENDER_CHARS = 32;

@@ -2,7 +2,7 @@
 import { errUserEmpty } from "../../../errors.ts";
 import type { DedupLayout } from "../../../recipes/dedup-parts.ts";
 import { singleRecord } from "../../../recipes/dedup.ts";
-import { type Caller, nameOf } from "../../auth/caller.ts";
+import { type Caller, nameOf } from "../../../access/caller.ts";
 import type { ApiReply } from "../../http/exchange.ts";
 import { identifyCaller } from "../framework/callers.ts";
 import { CheckedCall } from "../framework/checked-call.ts";
@@ -12,7 +12,7 @@ import { recordsOfCaller } from "./caller-records.ts";
 import { mayWriteDedupKeys, refuseRepeat } from "./earlier-releases.ts";
 import { IDEMPOTENCY_KEY, commandSessions, isRequestId, leaseOfSession, replySession, withEitherFingerprint } from "./idempotency-key.ts";
 import { planDeduplication } from "./plan.ts";
-import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "./record-space.ts";
+import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "../../../replica/record-space.ts";
 import { type Delivery, RepeatedRequests } from "./repeated-requests.ts";
 import { PeerSupport } from "../framework/peer-support.ts";
 

@@ -3,7 +3,7 @@ import { errTimeout, isReason } from "../../../errors.ts";
 import { DEDUP_PREFIX } from "../../../recipes/dedup.ts";
 import { keysUnder, txnOf } from "../../../recipes/requests.ts";
 import type { CommandSession } from "../../../store/command.ts";
-import { type Caller, nameOf } from "../../auth/caller.ts";
+import { type Caller, nameOf } from "../../../access/caller.ts";
 import type { V1Services } from "../framework/services.ts";
 
 /** Before version 6, request IDs need dedup keys too. A user who may not write them gets `refuseRepeat`. */

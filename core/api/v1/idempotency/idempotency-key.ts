@@ -9,7 +9,7 @@ import { finishHash, hashBytes } from "../../../store/mvcc/version.ts";
 import { ONE_COMMAND, ONE_REQUEST, isRequestSession } from "../../../store/sessions.ts";
 import { TENANT_STATE_VERSION } from "../../../store/state-machine-version.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import type { Caller } from "../../auth/caller.ts";
+import type { Caller } from "../../../access/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
 import { parseContentType } from "../framework/content-type.ts";
 import type { Call } from "../framework/operation.ts";

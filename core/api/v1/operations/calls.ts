@@ -3,7 +3,7 @@ import * as z from "zod";
 import { EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField, errUnsupported } from "../../../errors.ts";
 import { Router } from "../../http/router.ts";
-import { flowOf } from "../../requester.ts";
+import { flowOf } from "../../../access/requester.ts";
 import { BATCH_MAX } from "../framework/long-txns.ts";
 import { operation } from "../framework/operation.ts";
 import { bytesField } from "../framework/wire.ts";

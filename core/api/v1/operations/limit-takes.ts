@@ -10,7 +10,7 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { Rate } from "../../../recipes/counters/gcra.ts";
 import { type Demand, type TakePolicy, type Taken, type Verdict, takeAll, takeOne } from "../../../recipes/counters/limit.ts";
 import { isTransient, mayHaveSucceeded } from "../../../recipes/retry.ts";
-import { addressOf } from "../../auth/authored-member.ts";
+import { addressOf } from "../../../access/authored-member.ts";
 import type { Call } from "../framework/operation.ts";
 import { type SharedWrite, SharedWrites, type Sharing, fitting, recordsOf } from "./shared-writes.ts";
 import { withUnit } from "../../../recipes/durations.ts";

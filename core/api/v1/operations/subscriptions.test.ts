@@ -3,7 +3,7 @@ import { V1Cluster } from "../../../../test/helpers/v1-cluster.ts";
 import { TestStore } from "../../../../testing/test-store.ts";
 import { cursorKey, subscriptionKey } from "../../../recipes/push/subscription.ts";
 import { targetKey } from "../../../recipes/push/target-keys.ts";
-import { PAUSED_KEY } from "../jobs/restore-keys.ts";
+import { PAUSED_KEY } from "../../../leader/restore-keys.ts";
 
 const PATH = "/v1/subscriptions/s";
 

@@ -22,7 +22,7 @@ import { appendOp, deleteOp, isAt, modifiedAt, oneKey, putOp, rangeOp, readOf, r
 import { commit, readKeys } from "../../../recipes/retry.ts";
 import { errForeignValue } from "../../../recipes/stored.ts";
 import type { KeyValue, Operation } from "../../../store/command.ts";
-import { readKey } from "../../read-keys.ts";
+import { readKey } from "../../../replica/read-keys.ts";
 import { nameParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import type { ApiReply } from "../../http/exchange.ts";
@@ -31,9 +31,9 @@ import { keysIn, readableParts } from "../framework/readable-keys.ts";
 import { empty, json } from "../framework/reply.ts";
 import { bytesField, bytesOut, bytesToJson } from "../framework/wire.ts";
 import { targetKeys } from "../../../recipes/push/target-keys.ts";
-import { mayRead } from "../../auth/authorised-member.ts";
-import { pauseProblem } from "../jobs/restore-keys.ts";
-import { feedProblem, needsOf, problemOfSubscription, targetProblem, readCheckpoint } from "../jobs/subscription-state.ts";
+import { mayRead } from "../../../access/authorised-member.ts";
+import { pauseProblem } from "../../../leader/restore-keys.ts";
+import { feedProblem, needsOf, problemOfSubscription, targetProblem, readCheckpoint } from "../../../leader/subscription-state.ts";
 import { authorOfCall, planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./queues/target-fields.ts";
 import { GROUPS } from "./operation-groups.ts";
 

@@ -24,7 +24,7 @@ import { json } from "../framework/reply.ts";
 import { type RunOptions, needsPreparation, runTxn } from "../framework/txn-run.ts";
 import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
 import { scheduleRead } from "../../scheduled-reads.ts";
-import { flowOf } from "../../requester.ts";
+import { flowOf } from "../../../access/requester.ts";
 import { runAndRelease } from "./locks/txn-release.ts";
 import { txnsAddAtLeader } from "./queues/leader-additions.ts";
 import { GROUPS } from "./operation-groups.ts";

@@ -3,14 +3,14 @@
  * synchronously.
  */
 import type { QuorateError } from "../../../errors.ts";
-import type { Authenticator } from "../../auth/authenticator.ts";
+import type { Authenticator } from "../../../access/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
 import { v3Error } from "./error-reply.ts";
 import type { ApiReply, ApiRequest, Handler } from "../../http/exchange.ts";
 import { encodeAndReleaseKeys, releaseBodyWhenSent } from "../../http/late-replies.ts";
 import type { OpenRequests } from "../../http/open-requests.ts";
 import { withReadConsistency } from "../../local-reads.ts";
-import { awaitsResponse } from "../../requester.ts";
+import { awaitsResponse } from "../../../access/requester.ts";
 import { Cancellation } from "../services/cancellation.ts";
 import { type GatewayRelease, inRelease } from "./gateway-release.ts";
 import { type JsonEncoder, jsonDecoder, jsonEncoder } from "../codec/json-codec.ts";

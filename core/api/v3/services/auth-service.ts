@@ -7,10 +7,10 @@ import { ROOT } from "../../../store/auth/auth-store.ts";
 import { entryOfPermission } from "../../../tokens/role-entries.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
-import type { Authenticator } from "../../auth/authenticator.ts";
-import { checkUnscoped } from "../../auth/authorised-member.ts";
-import { isAdministrator } from "../../auth/before-proposing.ts";
-import { type Caller, nameOf } from "../../auth/caller.ts";
+import type { Authenticator } from "../../../access/authenticator.ts";
+import { checkUnscoped } from "../../../access/authorised-member.ts";
+import { isAdministrator } from "../../../access/before-proposing.ts";
+import { type Caller, nameOf } from "../../../access/caller.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { PERMISSION_TYPES, roleGetReply, roleListReply, userGetReply, userListReply } from "./auth-lists.ts";
 import type {
@@ -31,7 +31,7 @@ import type {
 import type { LongReply } from "./long-reply.ts";
 import type { HeaderOnly } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
-import type { Requester } from "../../requester.ts";
+import type { Requester } from "../../../access/requester.ts";
 
 /** A stored bcrypt or scrypt hash. bcrypt's cost ranges from 4 to 31. */
 const PASSWORD_HASH =

@@ -27,7 +27,7 @@ import { isLong, hasLazyList, listsOf, mayBeLong, replacedBy } from "../../../st
 import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
-import { checkPrevious } from "../../auth/previous-values.ts";
+import { checkPrevious } from "../../../access/previous-values.ts";
 import { replyBytes, scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { rangeParts } from "./range-stream.ts";
@@ -53,7 +53,7 @@ import {
   type TxnResponseMessage,
 } from "../codec/messages.ts";
 import { headerOf, innerHeader } from "./response-header.ts";
-import type { Requester } from "../../requester.ts";
+import type { Requester } from "../../../access/requester.ts";
 
 export interface RequestLimits {
   /** Maximum number of operations, and of comparisons, in a transaction. */

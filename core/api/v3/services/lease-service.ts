@@ -23,7 +23,7 @@ import type {
 } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
 import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
-import type { Requester } from "../../requester.ts";
+import type { Requester } from "../../../access/requester.ts";
 import type { Steps } from "../../../flow/steps.ts";
 
 /** In seconds, about 285 years. This is etcd's limit. */

@@ -14,7 +14,7 @@ import {
 } from "../../../errors.ts";
 import { hashInSlices } from "../../../store/hash.ts";
 import { LongRange } from "../../../store/mvcc/long-range.ts";
-import { hasLeft, type Requester } from "../../requester.ts";
+import { hasLeft, type Requester } from "../../../access/requester.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Alarm, AlarmType } from "../../../store/command.ts";
 import {
@@ -34,7 +34,7 @@ import {
 } from "../codec/cluster-messages.ts";
 import { type Hasher, hashed, sealed } from "../../../store/snapshot/snapshot-seal.ts";
 import type { StateWriter } from "../../../store/snapshot/snapshot.ts";
-import { usersWithoutBcrypt } from "../../auth/bcrypt-hashes.ts";
+import { usersWithoutBcrypt } from "../../../access/bcrypt-hashes.ts";
 import { writeEtcdSnapshot } from "../../etcd-file/etcd-snapshot.ts";
 import { historyHash } from "../../etcd-file/history-hash.ts";
 import type { HeaderOnly } from "../codec/messages.ts";

@@ -10,10 +10,10 @@ import { QuorateError, errNotForLearner, isQuorateError } from "../../../errors.
 import type { Member } from "../../../replica/member.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import type { StoreView } from "../../../store/store-view.ts";
-import type { Authenticator } from "../../auth/authenticator.ts";
-import { checkAdmin } from "../../auth/authorised-member.ts";
-import { checkUser } from "../../auth/before-proposing.ts";
-import { nameOf } from "../../auth/caller.ts";
+import type { Authenticator } from "../../../access/authenticator.ts";
+import { checkAdmin } from "../../../access/authorised-member.ts";
+import { checkUser } from "../../../access/before-proposing.ts";
+import { nameOf } from "../../../access/caller.ts";
 import type { Credentials } from "../../http/exchange.ts";
 import * as auth from "../codec/auth-messages.ts";
 import { type AuthHost, AuthService } from "./auth-service.ts";
@@ -34,7 +34,7 @@ import { type PartsLimit, txnParts } from "../codec/request-parts.ts";
 import * as recipe from "../codec/recipe-messages.ts";
 import { snapshotFormatOf } from "./snapshot-format.ts";
 import { withNamespaceUrls } from "../../namespace-members.ts";
-import type { Requester } from "../../requester.ts";
+import type { Requester } from "../../../access/requester.ts";
 
 /** One call of a method, with the caller and its permissions. */
 export interface Call {

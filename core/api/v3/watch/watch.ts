@@ -5,9 +5,9 @@
 import { errInvalidAuthToken, errNotForLearner } from "../../../errors.ts";
 import { errStalled } from "../../../replica/leadership.ts";
 import type { Member } from "../../../replica/member.ts";
-import type { Authenticator } from "../../auth/authenticator.ts";
-import { SecretFilter } from "../../auth/secret-filter.ts";
-import { WatchPermission } from "../../auth/watch-permission.ts";
+import type { Authenticator } from "../../../access/authenticator.ts";
+import { SecretFilter } from "../../../access/secret-filter.ts";
+import { WatchPermission } from "../../../access/watch-permission.ts";
 import type { Credentials, ReplySink } from "../../http/exchange.ts";
 import { WatchEncoder } from "./watch-encoder.ts";
 import type { WatchFormat } from "./watch-format.ts";

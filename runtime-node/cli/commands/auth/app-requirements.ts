@@ -1,9 +1,9 @@
 /** Finds all settings that a store lacks for an app, so that one restart is enough. */
-import type { IncidentReport } from "../../../../core/api/v1/history/incident-report.ts";
+import type { IncidentReport } from "../../../../core/health/incident-report.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import type { SharedSettings } from "../../../../core/replica/shared-settings.ts";
-import type { Cluster } from "../../connection/cluster.ts";
-import { CommandError } from "../../exit-codes.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
+import { CommandError } from "../../../exit-codes.ts";
 
 /** The flags that select a store, and hold no secret. */
 const STORE_FLAGS = ["context", "endpoints", "cacert", "cert", "key"];

@@ -1,12 +1,12 @@
 /** A service of an app is a user with a role of the same name. The role keeps its grants, so a rotation needs no earlier token. */
 import { createHmac } from "node:crypto";
-import { appUserOf, isAppServiceName, serviceOfUser } from "../../../../core/api/auth/app-namespace.ts";
+import { appUserOf, isAppServiceName, serviceOfUser } from "../../../../core/access/app-namespace.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { SECRETS } from "../../../../core/recipes/push/target-keys.ts";
 import { commonOf, entryPermits, parseEntry, parseNewEntry, textsOf } from "../../../../core/tokens/entry.ts";
 import { printError } from "../../../visible-text.ts";
-import type { Cluster } from "../../connection/cluster.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { SECRET_BYTES, ensureUser, generationsOf } from "./app-setup.ts";
 
 /** Checks `--service` and `--allow` before anything is created. @throws CommandError */

@@ -1,12 +1,12 @@
 /** Sets up the namespace of an app. Each step can be repeated, so the next run completes one that was interrupted. */
 import { randomBytes } from "node:crypto";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
-import { APP_OWNER_ROLE, APP_USER, SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
-import { GENERATIONS_PREFIX, type Generations } from "../../../../core/api/auth/token-generations.ts";
+import { APP_OWNER_ROLE, APP_USER, SIGNING_SECRET_KEY } from "../../../../core/access/app-namespace.ts";
+import { GENERATIONS_PREFIX, type Generations } from "../../../../core/access/token-generations.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { ROOT } from "../../../../core/store/auth/auth-store.ts";
-import { CommandError } from "../../exit-codes.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import { CommandError } from "../../../exit-codes.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 
 const REPEATABLE = { repeatable: true };
 const ALL_KEYS = { permType: "READWRITE", key: btoa("\0"), range_end: btoa("\0") };

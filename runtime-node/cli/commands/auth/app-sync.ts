@@ -4,7 +4,7 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { checkHeader } from "../../../../core/recipes/push/target-access.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, reportErrors, outputSettingsOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { Printer } from "../../output/printer.ts";
 import { readEnvFile } from "./env-file.ts";
 import { syncRoute } from "./jobs-route.ts";

@@ -1,11 +1,11 @@
 /** Issues the token of an app or of one of its services, and decides whether a saved one can stay. */
 import { isDeepStrictEqual } from "node:util";
-import { APP_USER } from "../../../../core/api/auth/app-namespace.ts";
-import { TOKEN_WARNING_MS } from "../../../../core/api/auth/app-token-expiry.ts";
-import { parseGeneration } from "../../../../core/api/auth/token-id.ts";
+import { APP_USER } from "../../../../core/access/app-namespace.ts";
+import { TOKEN_WARNING_MS } from "../../../../core/access/app-token-expiry.ts";
+import { parseGeneration } from "../../../../core/access/token-id.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { readToken } from "../../../../core/tokens/scoped-token.ts";
-import { Cluster } from "../../connection/cluster.ts";
+import { Cluster } from "../../../connection/cluster.ts";
 import { generationsOf } from "./app-setup.ts";
 
 /** Whom a token is for, and what it allows. */

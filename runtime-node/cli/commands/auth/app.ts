@@ -1,18 +1,18 @@
 /** `quorate app`: gives an app its own namespace, user, token and signing secret, and each of its services a narrower token. */
 import type { Command } from "commander";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
-import { appUserOf, serviceOfUser } from "../../../../core/api/auth/app-namespace.ts";
-import { checkTtl } from "../../../../core/api/auth/token-checks.ts";
+import { appUserOf, serviceOfUser } from "../../../../core/access/app-namespace.ts";
+import { checkTtl } from "../../../../core/access/token-checks.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
 import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
-import { noteCreatedNamespace } from "../../connection/created-namespaces.ts";
-import { namespaceSettings } from "../../connection/namespaces.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
-import { Cluster } from "../../connection/cluster.ts";
+import { noteCreatedNamespace } from "../../../connection/created-namespaces.ts";
+import { namespaceSettings } from "../../../connection/namespaces.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
+import { Cluster } from "../../../connection/cluster.ts";
 import { pathOf } from "../cluster/namespace.ts";
 import { checkRequirements } from "./app-requirements.ts";
 import { checkServiceFlags, createAdvice, grantService, grantsOf, mayServeJobs, serviceSecret } from "./app-service.ts";

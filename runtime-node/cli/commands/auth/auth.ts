@@ -5,7 +5,7 @@ import { listTargets } from "../../../../client/push/target.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 
 /** The error of `auth/enable` if the user root does not have the role root. */
 const NO_ROOT = "etcdserver: root user does not have root role";

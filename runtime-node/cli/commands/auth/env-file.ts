@@ -4,7 +4,7 @@ import { appendFileSync, chmodSync, existsSync, readFileSync, statSync, writeFil
 import { basename, dirname, join } from "node:path";
 import { parseEnv } from "node:util";
 import { decodeKeepingLineEnds } from "../../../config/saved-text.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 
 type Variables = Readonly<Record<string, string>>;
 

@@ -7,7 +7,7 @@ import type { SyncResult } from "../../../../client/jobs/sync.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { PROTOCOL_HEADER } from "../../../../core/recipes/push/job-protocol.ts";
 import { Signer } from "../../../../core/recipes/push/signature.ts";
-import { CommandError } from "../../exit-codes.ts";
+import { CommandError } from "../../../exit-codes.ts";
 
 /** A sync can wait two minutes for another one. */
 const TIMEOUT_MS = 240_000;

@@ -1,6 +1,6 @@
 /** Reads passwords: from a prompt on the terminal without echo, or from standard input. */
 import { createInterface } from "node:readline";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import type { Input } from "../../standard-input.ts";
 
 /**

@@ -3,11 +3,11 @@ import type { Command } from "commander";
 import { type Bytes, prefixEnd } from "../../../../core/bytes/bytes.ts";
 import { entryOfPermission } from "../../../../core/tokens/role-entries.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Header } from "../../connection/cluster.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import type { Header } from "../../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { END, type RangeFlags, rangeOf } from "../keys/key-range.ts";
-import { headerFields } from "../../connection/messages.ts";
+import { headerFields } from "../../output/messages.ts";
 import { type FieldLine, type Shown, bytesOf } from "../../output/printer.ts";
 
 interface Permission {

@@ -1,9 +1,9 @@
 /** Tells who has ended the tokens of a user which jobs of the store have stopped. */
-import { type Incident, jobLines } from "../../../../client/diagnosis/incident.ts";
+import { type Incident, jobLines } from "../../../../diagnosis/incident.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { printError } from "../../../visible-text.ts";
-import type { Cluster } from "../../connection/cluster.ts";
-import { servesAdmin } from "../../connection/namespaces.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
+import { servesAdmin } from "../../../connection/namespaces.ts";
 
 /** How the problem of a job ends if its author or its token is gone. */
 const LOST_AUTHOR = /: declare it again\b/;

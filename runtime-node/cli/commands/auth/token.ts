@@ -1,15 +1,15 @@
 /** `quorate token`: creates, narrows and revokes scoped tokens, which allow less than their user may do. */
 import type { Command } from "commander";
-import { lacksCheckDigits } from "../../../../core/api/auth/token-id.ts";
+import { lacksCheckDigits } from "../../../../core/access/token-id.ts";
 import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { revocationOf, throwUnlessEnded } from "../../../../client/tokens/tokens.ts";
 import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
 import { withUnit } from "../../../../core/recipes/durations.ts";
 import { durationOf, newCommand, onCluster } from "../../client-command.ts";
-import { listNamespaces, namespaceSettings } from "../../connection/namespaces.ts";
-import { Cluster } from "../../connection/cluster.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { listNamespaces, namespaceSettings } from "../../../connection/namespaces.ts";
+import { Cluster } from "../../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { printError } from "../../../visible-text.ts";
 import { warnOfStoppedJobs } from "./stopped-jobs.ts";
 

@@ -1,14 +1,14 @@
 /** `quorate user`: manages users, their passwords and roles. */
 import type { Command } from "commander";
-import { APP_OWNER_ROLE } from "../../../../core/api/auth/app-namespace.ts";
+import { APP_OWNER_ROLE } from "../../../../core/access/app-namespace.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { ROOT } from "../../../../core/store/auth/auth-store.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster, Header } from "../../connection/cluster.ts";
-import { namespaceIn } from "../../connection/namespaces.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
-import { headerFields } from "../../connection/messages.ts";
+import type { Cluster, Header } from "../../../connection/cluster.ts";
+import { namespaceIn } from "../../../connection/namespaces.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
+import { headerFields } from "../../output/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
 import { promptPasswords, readPassword } from "./password.ts";
 import { type RoleReply, roleLines } from "./role.ts";

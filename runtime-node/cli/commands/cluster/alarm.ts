@@ -2,9 +2,9 @@
 import type { Command } from "commander";
 import type { ListedNamespace } from "../../../../core/api/admin/namespace-admin.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster, Header } from "../../connection/cluster.ts";
-import { headerFields } from "../../connection/messages.ts";
-import { CommandError } from "../../exit-codes.ts";
+import type { Cluster, Header } from "../../../connection/cluster.ts";
+import { headerFields } from "../../output/messages.ts";
+import { CommandError } from "../../../exit-codes.ts";
 import type { FieldLine } from "../../output/printer.ts";
 import { endpointsFlag, inNamespace, namesOf, noteOmitted, omittedNamespaces } from "../../whole-cluster.ts";
 

@@ -1,7 +1,7 @@
 /** `quorate bench`: measures throughput and latency of puts or gets from this machine. It deletes its keys afterwards. */
 import type { Command } from "commander";
 import { durationOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { rangeOf } from "../keys/key-range.ts";
 import { base64Of } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";

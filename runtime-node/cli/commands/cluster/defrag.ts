@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { CLUSTER, callEach, endpointsOf } from "../../connection/each-endpoint.ts";
+import { CLUSTER, callEach, endpointsOf } from "../../../connection/each-endpoint.ts";
 
 export function command(): Command {
   const command = newCommand("defrag", "free the disk space of compacted history", ["defrag --cluster"]);

@@ -12,7 +12,7 @@ import { resolveAll, resolveSettings } from "../../../config/config.ts";
 import { configFileOf, inputsOf } from "../../../config/member-settings.ts";
 import { readConfigFile } from "../../../config/config-file.ts";
 import type { Settings } from "../../../config/settings.ts";
-import type { ClientSettings } from "../../connection/client-settings.ts";
+import type { ClientSettings } from "../../../connection/client-settings.ts";
 import { isListening, listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
 import { judgeBackups } from "../../doctor/backups.ts";
 import { clocks } from "../../doctor/clocks.ts";
@@ -26,17 +26,10 @@ import { endpointFindings, missingReports, viewsOf } from "../../doctor/members.
 import { missingNamespaces, namespaceAlarms, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
 import { readTlsFiles } from "../../../tls/tls-files.ts";
 import { newCommand, onCluster, type Run, settingsOf } from "../../client-command.ts";
-import {
-  certificateLines,
-  diagnose,
-  expiryOf,
-  farClockLines,
-  uncheckedLines,
-  withVerdict,
-} from "../../../../client/diagnosis/diagnosis.ts";
-import { incidentLines, lineText } from "../../../../client/diagnosis/incident.ts";
+import { certificateLines, diagnose, expiryOf, farClockLines, uncheckedLines, withVerdict } from "../../../../diagnosis/diagnosis.ts";
+import { incidentLines, lineText } from "../../../../diagnosis/incident.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
-import { CommandError } from "../../exit-codes.ts";
+import { CommandError } from "../../../exit-codes.ts";
 
 const SYNCS = 50;
 /** etcd's recommended limit for the 99th percentile. Source: https://etcd.io/docs/v3.4/faq/ */

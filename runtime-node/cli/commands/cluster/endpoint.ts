@@ -2,15 +2,15 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { parseDuration } from "../../../../core/recipes/durations.ts";
-import { humanBytes } from "../../../snapshot/status.ts";
+import { humanBytes } from "./snapshot-status.ts";
 import { printError } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import type { Cluster, StatusReply } from "../../connection/cluster.ts";
-import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../connection/each-endpoint.ts";
+import type { Cluster, StatusReply } from "../../../connection/cluster.ts";
+import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../../connection/each-endpoint.ts";
 import type { Finding } from "../../doctor/finding.ts";
 import { type HashReply, namespaceAlarms, namespaceHashes, namespaceQuotas, surveyNamespaces } from "../../doctor/namespaces.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
-import { headerFields } from "../../connection/messages.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
+import { headerFields } from "../../output/messages.ts";
 import { type FieldLine, base64Of } from "../../output/printer.ts";
 
 interface ClusterFlags {

@@ -3,34 +3,34 @@
  * so damage is found early. Importing again after an interruption is safe, since it writes the same values.
  */
 import { type Command, Option } from "commander";
-import { SIGNING_SECRET_KEY } from "../../../../core/api/auth/app-namespace.ts";
-import { GENERATIONS_PREFIX } from "../../../../core/api/auth/token-generations.ts";
+import { SIGNING_SECRET_KEY } from "../../../../core/access/app-namespace.ts";
+import { GENERATIONS_PREFIX } from "../../../../core/access/token-generations.ts";
 import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
-import { PAUSED_KEY } from "../../../../core/api/v1/jobs/restore-keys.ts";
-import { describeJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
+import { PAUSED_KEY } from "../../../../core/leader/restore-keys.ts";
+import { describeJobs } from "../../../../core/leader/restored-jobs.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
-import { namespaceOf } from "../../../import/backup-namespaces.ts";
+import { namespaceOf } from "../../import/backup-namespaces.ts";
 import { isEtcdDirectory, openEtcdDatabase, readEtcdDirectory } from "../../../import/etcd-state.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { adviceOnNumbers } from "../../../import/numbered-keys.ts";
 import { patiently } from "../../../import/patiently.ts";
-import { type OrderedPair, putEntries } from "../../../import/put-entries.ts";
-import { type Users, WITH_USERS, countsOf, putUsers, takesHashes } from "../../../import/put-users.ts";
+import { type OrderedPair, putEntries } from "../../import/put-entries.ts";
+import { type Users, WITH_USERS, countsOf, putUsers, takesHashes } from "../../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source } from "../../../import/source.ts";
-import { SourceSurvey } from "../../../import/source-survey.ts";
+import { SourceSurvey } from "../../import/source-survey.ts";
 import { sourceOf } from "../../../import/state-source.ts";
 import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { type Printer, bytesOf } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { addressedStore, inNamespace, namesText } from "../../whole-cluster.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 
 interface ImportFlags extends SourceOptions {
   readonly fromNamespace?: string;

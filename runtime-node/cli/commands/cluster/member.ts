@@ -2,10 +2,10 @@
 import type { Command } from "commander";
 import { printError } from "../../../visible-text.ts";
 import { hexOf, idOf, newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster, MemberMessage, MembersReply } from "../../connection/cluster.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
-import { listMembers } from "../../connection/each-endpoint.ts";
-import { headerFields } from "../../connection/messages.ts";
+import type { Cluster, MemberMessage, MembersReply } from "../../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
+import { listMembers } from "../../../connection/each-endpoint.ts";
+import { headerFields } from "../../output/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
 import { startAdvice, startCommand } from "../../start-command.ts";
 

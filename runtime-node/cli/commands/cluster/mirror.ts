@@ -1,13 +1,13 @@
 /** `quorate mirror`: continuously copies keys to another store, until a cut-over to that store. */
 import { type Command, Option } from "commander";
 import type { ListedNamespace } from "../../../../core/api/admin/namespace-admin.ts";
-import { RESUME_COMMAND } from "../../../../core/api/v1/jobs/restore-keys.ts";
+import { RESUME_COMMAND } from "../../../../core/leader/restore-keys.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { printOutages } from "../../connection/outage-log.ts";
-import { type ClientSettings, readClientSettings } from "../../connection/client-settings.ts";
-import { Cluster } from "../../connection/cluster.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { printOutages } from "../../../connection/outage-log.ts";
+import { type ClientSettings, readClientSettings } from "../../../connection/client-settings.ts";
+import { Cluster } from "../../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { cutOver } from "../../mirror/cut-over.ts";
 import { Mirror } from "../../mirror/mirror.ts";
 import { recordsAt } from "../../mirror/progress-record.ts";

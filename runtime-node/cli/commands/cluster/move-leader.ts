@@ -1,10 +1,10 @@
 /** `quorate move-leader`: transfers leadership to another member. */
 import type { Command } from "commander";
 import { hexOf, newCommand, onCluster } from "../../client-command.ts";
-import { callEach } from "../../connection/each-endpoint.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { callEach } from "../../../connection/each-endpoint.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { memberId } from "./member.ts";
-import type { StatusReply } from "../../connection/cluster.ts";
+import type { StatusReply } from "../../../connection/cluster.ts";
 
 export function command(): Command {
   const command = newCommand("move-leader", "transfer leadership to another member", [

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import type { Command } from "commander";
 import { NAMESPACES_PATH, type NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { DEFAULT_NAMESPACE, isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
-import { RECIPE_KEYS, type RestoredJobs, describeJobs, isJob, planRestoredJobs } from "../../../../core/api/v1/jobs/restored-jobs.ts";
+import { RECIPE_KEYS, type RestoredJobs, describeJobs, isJob, planRestoredJobs } from "../../../../core/leader/restored-jobs.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { isTransient } from "../../../../core/recipes/retry.ts";
 import { versionBytes } from "../../../../core/store/mvcc/version.ts";
@@ -13,11 +13,11 @@ import { raiseByClock, raised } from "../../../../core/store/snapshot/restored-r
 import { Seal } from "../../../../core/store/snapshot/snapshot-seal.ts";
 import type { SourceOptions } from "../../../backup/backup-source.ts";
 import { addSourceFlags } from "../../../backup/source-flags.ts";
-import { namespaceOf } from "../../../import/backup-namespaces.ts";
+import { namespaceOf } from "../../import/backup-namespaces.ts";
 import { patiently } from "../../../import/patiently.ts";
-import { WITH_USERS, putUsers, takesHashes } from "../../../import/put-users.ts";
+import { WITH_USERS, putUsers, takesHashes } from "../../import/put-users.ts";
 import { RecipeNotices } from "../../../import/recipe-notices.ts";
-import { lackOfLeases, lackOfSpace } from "../../../import/restore-room.ts";
+import { lackOfLeases, lackOfSpace } from "../../import/restore-room.ts";
 import {
   type RestorePlan,
   applyRestore,
@@ -26,17 +26,17 @@ import {
   planRestore,
   prepareJobs,
   writtenBy,
-} from "../../../import/restore-store.ts";
+} from "../../import/restore-store.ts";
 import type { SavedState } from "../../../snapshot/saved-state.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { servesAdmin } from "../../connection/namespaces.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { servesAdmin } from "../../../connection/namespaces.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import type { Printer } from "../../output/printer.ts";
 import { Progress } from "../../output/progress.ts";
 import { addressedStore, inNamespace } from "../../whole-cluster.ts";
-import type { Cluster, StatusReply } from "../../connection/cluster.ts";
-import { noteCreatedNamespace } from "../../connection/created-namespaces.ts";
+import type { Cluster, StatusReply } from "../../../connection/cluster.ts";
+import { noteCreatedNamespace } from "../../../connection/created-namespaces.ts";
 import { exposesNamespaces } from "../auth/app-requirements.ts";
 import { checkIsApp, secureNamespace } from "../auth/app-setup.ts";
 

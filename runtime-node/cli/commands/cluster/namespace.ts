@@ -1,16 +1,16 @@
 /** `quorate namespace`: administers the namespaces of a cluster or of a Worker. */
 import type { Command } from "commander";
-import { failuresText } from "../../../../client/diagnosis/incident.ts";
+import { failuresText } from "../../../../diagnosis/incident.ts";
 import type { DeletedNamespace, ListedNamespace, NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { isNamespaceName } from "../../../../core/api/http/choose-namespace.ts";
 import type { LimitName } from "../../../../core/store/namespace-limits.ts";
 import { parseSize, sizeAdvice } from "../../../config/size.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { allNamespaces, namespaceIn, servesAdmin } from "../../connection/namespaces.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { allNamespaces, namespaceIn, servesAdmin } from "../../../connection/namespaces.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import type { Printer } from "../../output/printer.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 import { restoreCommand } from "./namespace-restore.ts";
 
 /** By the field of the API, which is also commander's name for the flag. */

@@ -1,13 +1,13 @@
 /** `quorate top`: shows role, write rate and replication lag of each member, updated every second. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Command, Option } from "commander";
-import { humanBytes } from "../../../snapshot/status.ts";
+import { humanBytes } from "./snapshot-status.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../connection/each-endpoint.ts";
+import { type EndpointResult, CLUSTER, callEach, endpointsOf, readableError } from "../../../connection/each-endpoint.ts";
 import { shutdownSignal } from "../recipes/hold-command.ts";
 import type { Table } from "../../output/printer.ts";
 import { tableOf } from "../../output/table.ts";
-import type { StatusReply } from "../../connection/cluster.ts";
+import type { StatusReply } from "../../../connection/cluster.ts";
 
 const EVERY_MS = 1_000;
 const HEADS = ["ENDPOINT", "ROLE", "APPLIED", "LAG", "WRITES/S", "SIZE", "TOOK"];

@@ -1,8 +1,8 @@
 /** `quorate compact`: deletes the history before a revision. */
 import type { Command } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { CommandError } from "../../exit-codes.ts";
-import type { Cluster, Header } from "../../connection/cluster.ts";
+import { CommandError } from "../../../exit-codes.ts";
+import type { Cluster, Header } from "../../../connection/cluster.ts";
 import { base64Of } from "../../output/printer.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
 

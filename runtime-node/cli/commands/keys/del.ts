@@ -1,9 +1,9 @@
 /** `quorate del`: deletes a key or a range of keys. */
 import type { Command } from "commander";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { END, type RangeFlags, rangeOf } from "./key-range.ts";
-import { type DeleteReply, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
+import { type DeleteReply, headerFields, kvFields, kvLines } from "../../output/messages.ts";
 import type { Printer, Shown } from "../../output/printer.ts";
 
 export interface DelFlags extends RangeFlags {

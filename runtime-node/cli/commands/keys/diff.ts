@@ -5,7 +5,7 @@ import type { ItemOf, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { visible } from "../../../visible-text.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
 import { timeIn, whoIn } from "./history.ts";

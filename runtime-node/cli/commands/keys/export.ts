@@ -8,7 +8,7 @@ import { keysUnder, readOf } from "../../../../core/recipes/requests.ts";
 import { type KeyValue, NO_LEASE } from "../../../../core/store/command.ts";
 import { forEachConcurrently } from "../../concurrently.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 import { Progress } from "../../output/progress.ts";
 import { requireOneStore } from "../../whole-cluster.ts";
 

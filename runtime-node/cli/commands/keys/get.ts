@@ -1,10 +1,10 @@
 /** `quorate get`: reads a key or a range of keys. */
 import { type Command, Option } from "commander";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
 import { END, type RangeFlags, rangeOf } from "./key-range.ts";
-import { type RangeReply, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
+import { type RangeReply, headerFields, kvFields, kvLines } from "../../output/messages.ts";
 import { type Printer, type Shown, bytesOf } from "../../output/printer.ts";
 
 export interface GetFlags extends RangeFlags {

@@ -1,7 +1,7 @@
 /** Turns a key, the end of a range and the flags --prefix and --from-key into a range of the JSON gateway. */
 import { prefixEnd } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { base64Of } from "../../output/printer.ts";
 
 /** Description of the argument `[end]`. */

@@ -3,12 +3,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Command } from "commander";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { type Run, hexOf, idOf, newCommand, onCluster, secondsOf } from "../../client-command.ts";
-import type { Header } from "../../connection/cluster.ts";
-import { printOutages } from "../../connection/outage-log.ts";
-import { throughOutages } from "../../connection/through-outages.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import type { Header } from "../../../connection/cluster.ts";
+import { printOutages } from "../../../connection/outage-log.ts";
+import { throughOutages } from "../../../connection/through-outages.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { goQuote } from "../../output/go-quote.ts";
-import { headerFields } from "../../connection/messages.ts";
+import { headerFields } from "../../output/messages.ts";
 import { type FieldLine, bytesOf } from "../../output/printer.ts";
 
 interface LeaseReply {

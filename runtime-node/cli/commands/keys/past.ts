@@ -1,12 +1,12 @@
 /** Arguments shared by `quorate diff` and `quorate undo`: the keys and the earlier state. */
 import type { Command } from "commander";
 import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
-import { MOMENTS, momentIn } from "../../../../client/diagnosis/moments.ts";
+import { MOMENTS, momentIn } from "../../../../diagnosis/moments.ts";
 import { decodeBase64 } from "../../../../core/bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { inOneLine } from "../../../visible-text.ts";
 import { goQuote } from "../../output/go-quote.ts";
 

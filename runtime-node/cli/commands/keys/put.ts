@@ -1,8 +1,8 @@
 /** `quorate put`: writes one key. The value can come from standard input. */
 import type { Command } from "commander";
 import { newCommand, idOf, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
-import { type PutReply, headerFields, kvFields, kvLines } from "../../connection/messages.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
+import { type PutReply, headerFields, kvFields, kvLines } from "../../output/messages.ts";
 import { type Printer, type Shown, base64Of } from "../../output/printer.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { valueArgument } from "../../value-argument.ts";

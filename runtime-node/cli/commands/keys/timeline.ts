@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { ItemOf, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { noteOmitted } from "../../whole-cluster.ts";
 import { whoIn } from "./history.ts";
 import { lineOf, stateOf } from "./past.ts";

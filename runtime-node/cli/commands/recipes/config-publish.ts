@@ -7,13 +7,13 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isReason } from "../../../../core/errors.ts";
 import { type ConfigChange, checkValues, configKey, configSchema, readConfig } from "../../../../core/recipes/config/config.ts";
 import { CHANGES_MAX, withPublicationLimit } from "../../../../core/recipes/config/limits.ts";
-import type { ConfigFileOptions } from "../../../import/config-values.ts";
+import type { ConfigFileOptions } from "../../import/config-values.ts";
 import { InputFile } from "../../../import/input-file.ts";
 import { FORMAT_NAMES, type Format } from "../../../import/read-source.ts";
 import { jsonOfText } from "../../../import/typed-text.ts";
 import { type Run, newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster } from "../../connection/cluster.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { addressedStore } from "../../whole-cluster.ts";
 import { changesTo, shownDifference } from "./config-difference.ts";
@@ -138,7 +138,7 @@ function parseArguments(
 }
 
 async function readFile(path: string, { keysOnly, ...options }: ConfigFileOptions & { keysOnly: boolean }): Promise<Map<string, Bytes>> {
-  const { readConfigValues } = await import("../../../import/config-values.ts");
+  const { readConfigValues } = await import("../../import/config-values.ts");
   const file = path === "-" ? InputFile.of("standard input", await readStandardInput("a file")) : InputFile.open(path);
   return readConfigValues(file, options)
     .catch((error: unknown) => {

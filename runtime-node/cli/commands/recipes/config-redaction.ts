@@ -1,6 +1,6 @@
 /** The errors of `config publish` while it hides values. Parsers and validators quote their input, so only the place of a problem is kept. */
 import { isQuorateError } from "../../../../core/errors.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 
 /** What follows the file's name in the messages that quote none of its contents. */
 const WITHOUT_CONTENTS = [

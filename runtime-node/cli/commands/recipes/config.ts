@@ -4,7 +4,7 @@ import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import { type ConfigSnapshot, readConfig, subscribeConfig } from "../../../../core/recipes/config/config.ts";
 import { printedJson, printedLines } from "../../../import/printed-config.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { printOutages } from "../../connection/outage-log.ts";
+import { printOutages } from "../../../connection/outage-log.ts";
 import { publishCommand } from "./config-publish.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import type { Shown } from "../../output/printer.ts";

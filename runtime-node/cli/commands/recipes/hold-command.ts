@@ -7,12 +7,12 @@ import { deadlineOf } from "../../../../client/operations/polls.ts";
 import type { Duration } from "../../../../core/recipes/durations.ts";
 import type { Hold } from "../../../../core/recipes/session/hold.ts";
 import { whenAborted } from "../../../../core/recipes/when-aborted.ts";
-import type { Cluster } from "../../connection/cluster.ts";
-import { printOutages } from "../../connection/outage-log.ts";
-import { throughOutages } from "../../connection/through-outages.ts";
-import { CommandError, RUNNER_EXIT } from "../../exit-codes.ts";
-import { untilStopped } from "./job-end.ts";
-import { startJob } from "./job.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
+import { printOutages } from "../../../connection/outage-log.ts";
+import { throughOutages } from "../../../connection/through-outages.ts";
+import { CommandError, RUNNER_EXIT } from "../../../exit-codes.ts";
+import { untilStopped } from "../../run/program-end.ts";
+import { startJob } from "../../run/guarded-program.ts";
 
 /** A session counts as lost at least half a second before its lease expires. */
 const KILL_AFTER_MS = 400;

@@ -1,7 +1,7 @@
 /** Flags shared by the commands that hold a lock, leadership or a registration. */
 import { type Duration, parseDuration } from "../../../../core/recipes/durations.ts";
 import { secondsOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 
 /** Parses `--ttl`, which is in seconds as in etcdctl unless it has a unit. @throws CommandError */
 export function holdSeconds(ttl: string): Duration {

@@ -1,14 +1,14 @@
 /** `quorate jobs`: pauses and resumes all background work of a store, for example to move it. */
 import type { Command } from "commander";
-import { SCHEDULES } from "../../../../core/api/auth/schedule-author.ts";
-import { PAUSED_KEY, RESUME_COMMAND } from "../../../../core/api/v1/jobs/restore-keys.ts";
+import { SCHEDULES } from "../../../../core/access/schedule-author.ts";
+import { PAUSED_KEY, RESUME_COMMAND } from "../../../../core/leader/restore-keys.ts";
 import { SUBSCRIPTIONS } from "../../../../core/recipes/push/subscription.ts";
 import { SECRETS } from "../../../../core/recipes/push/target-keys.ts";
 import { oneKey } from "../../../../core/recipes/requests.ts";
 import type { KeyRange } from "../../../../core/store/command.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster } from "../../connection/cluster.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
 
 const REPEATABLE = { repeatable: true };
 const key = btoa(PAUSED_KEY);

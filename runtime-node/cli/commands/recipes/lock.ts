@@ -8,7 +8,7 @@ import { acquireLock, acquireLockUnder, lockState } from "../../../../core/recip
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { printError } from "../../../visible-text.ts";
 import { hexOf, newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { runWhileHeld, shutdownSignal, acquireWithRetry, whileHeld } from "./hold-command.ts";
 import { holdSeconds, waitDuration } from "./hold-flags.ts";
 import { splitArguments } from "../../separator.ts";

@@ -21,7 +21,7 @@ import { isQuorateError, isReason } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../../exit-codes.ts";
 import type { Shown } from "../../output/printer.ts";
 import { printError } from "../../../visible-text.ts";
 import { shownLine, shownRows } from "./target-output.ts";

@@ -13,7 +13,7 @@ import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { type Schedule, deleteSchedule } from "../../../../core/recipes/queues/schedule.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
 import { valueArgument } from "../../value-argument.ts";
-import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../../exit-codes.ts";
 import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";
 import { type Fact, durationText, shownFacts, shownLine, shownRows } from "./target-output.ts";
 

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { isReason } from "../../../../core/errors.ts";
 import { type ServiceCheck, checkSettingsOf } from "../../../../core/recipes/registry/service-check.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 
 /** The values of the flags. */
 export interface CheckFlags {

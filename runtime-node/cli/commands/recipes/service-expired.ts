@@ -1,5 +1,5 @@
 /** What the commands for services say about outages and expired instances, and how they remove the latter. */
-import { type ServiceRecords, downText, expiredText, outageText } from "../../../../client/diagnosis/incident.ts";
+import { type ServiceRecords, downText, expiredText, outageText } from "../../../../diagnosis/incident.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { downCauseOf, mayStillBeCalled, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
@@ -8,8 +8,8 @@ import { isQuorateError, isReason } from "../../../../core/errors.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
 import { printError } from "../../../visible-text.ts";
 import type { Run } from "../../client-command.ts";
-import type { Cluster } from "../../connection/cluster.ts";
-import { CommandError, NotFoundError } from "../../exit-codes.ts";
+import type { Cluster } from "../../../connection/cluster.ts";
+import { CommandError, NotFoundError } from "../../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 
 const PATH = "/v1/expired-services";

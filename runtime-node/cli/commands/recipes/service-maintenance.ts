@@ -9,7 +9,7 @@ import { segmentOf } from "../../../../core/recipes/names.ts";
 import { type InstanceId, type Mark, listMarks } from "../../../../core/recipes/registry/maintenance.ts";
 import { listServices, pickFrom } from "../../../../core/recipes/registry/services.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { CommandError } from "../../exit-codes.ts";
+import { CommandError } from "../../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 
 const NOTES = `

@@ -5,7 +5,7 @@ import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isReason } from "../../../../core/errors.ts";
 import { printError } from "../../../visible-text.ts";
 import { type Run, newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 import { readRecords, removeExpired, removedText } from "./service-expired.ts";
 

@@ -21,8 +21,8 @@ import {
 } from "../../../../core/recipes/registry/services.ts";
 import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
-import { printOutages } from "../../connection/outage-log.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { printOutages } from "../../../connection/outage-log.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import { holdSeconds } from "./hold-flags.ts";
 import { lineOf } from "../keys/past.ts";

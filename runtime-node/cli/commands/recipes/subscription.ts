@@ -9,7 +9,7 @@ import {
   setSubscription,
 } from "../../../../client/push/subscription.ts";
 import { type ClientCommand, newCommand, onCluster } from "../../client-command.ts";
-import { CommandError, EXIT, NotFoundError } from "../../exit-codes.ts";
+import { CommandError, EXIT, NotFoundError } from "../../../exit-codes.ts";
 import { type TargetFlags, countGiven, targetOf, withTargetFlags } from "./target-flags.ts";
 import { destinationOf, shownFacts, shownLine, shownRows } from "./target-output.ts";
 

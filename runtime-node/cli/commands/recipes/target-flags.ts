@@ -5,7 +5,7 @@ import { type Target, getTarget } from "../../../../client/push/target.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { decodeText } from "../../../config/saved-text.ts";
 import { durationOf, wholeOf } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { printError } from "../../../visible-text.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { withUnit } from "../../../../core/recipes/durations.ts";

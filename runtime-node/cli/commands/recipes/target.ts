@@ -12,7 +12,7 @@ import {
   targetSecret,
 } from "../../../../client/push/target.ts";
 import { type ClientCommand, durationOf, newCommand, onCluster } from "../../client-command.ts";
-import { NotFoundError } from "../../exit-codes.ts";
+import { NotFoundError } from "../../../exit-codes.ts";
 import { type SecretFlags, type TargetFlags, errDestination, secretOf, targetOf, withSecretFlag, withTargetFlags } from "./target-flags.ts";
 import { destinationOf, shownAttempts, shownLine, shownRows, shownTarget, stateOf, targetJson } from "./target-output.ts";
 import { withUnit } from "../../../../core/recipes/durations.ts";

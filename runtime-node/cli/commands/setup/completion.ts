@@ -4,7 +4,7 @@
  */
 import { Argument, type Command } from "commander";
 import { newCommand, reportErrors } from "../../client-command.ts";
-import { FORMATS } from "../../connection/client-settings.ts";
+import { FORMATS } from "../../../connection/client-settings.ts";
 import { SORT_TARGETS } from "../keys/get.ts";
 
 const SHELLS = ["bash", "zsh", "fish"] as const;

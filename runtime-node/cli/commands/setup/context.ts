@@ -1,9 +1,9 @@
 /** `quorate context`: saves the connection settings of clusters under names. */
 import type { Command } from "commander";
 import { newCommand, reportErrors } from "../../client-command.ts";
-import { DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "../../connection/client-settings.ts";
-import { type ContextValues, asStored, readContexts, unknownContext, writeContexts } from "../../connection/contexts.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "../../../connection/client-settings.ts";
+import { type ContextValues, asStored, readContexts, unknownContext, writeContexts } from "../../../connection/contexts.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { Printer } from "../../output/printer.ts";
 
 /** Description of the argument `<name>`. */

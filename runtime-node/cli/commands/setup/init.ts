@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { makeFolder } from "../../../make-folder.ts";
 import { packageVersion } from "../../../package-version.ts";
 import { newCommand, reportErrors } from "../../client-command.ts";
-import { CommandError, EXIT } from "../../exit-codes.ts";
+import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { lineEnding, readLines } from "../auth/env-file.ts";
 
 export function command(): Command {

@@ -20,7 +20,7 @@ import { ONE_COMMAND } from "../../../../store/sessions.ts";
 import type { ApiReply, ReplySink } from "../../../http/exchange.ts";
 import type { MemberStore } from "../../../member-store.ts";
 import { recordStart, revisionOfStep } from "../../idempotency/start-revision.ts";
-import { contextAs } from "../../jobs/job-context.ts";
+import { contextAs } from "../../../../leader/runner-context.ts";
 import type { Call } from "../../framework/operation.ts";
 import { type ServerEvent, eventStream } from "../../framework/waiting.ts";
 import { mayRevoke } from "../../../../recipes/session/revocation.ts";

@@ -6,7 +6,7 @@ import { isOrderedByClock } from "../../../../recipes/queues/queue-add.ts";
 import { settingsKey } from "../../../../recipes/queues/queue-keys.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
 import type { Operation, TxnRequest } from "../../../../store/command.ts";
-import { readKey } from "../../../read-keys.ts";
+import { readKey } from "../../../../replica/read-keys.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { messageOf } from "../../framework/wire.ts";
 

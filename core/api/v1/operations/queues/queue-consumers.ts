@@ -11,7 +11,7 @@ import {
 import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import { errBadField, errWaitCanceled } from "../../../../errors.ts";
-import { checkAccess } from "../../../auth/authorised-member.ts";
+import { checkAccess } from "../../../../access/authorised-member.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { IDEMPOTENCY_KEY } from "../../idempotency/idempotency-key.ts";
 import { delayField, durationField, waitParam } from "../../framework/fields.ts";

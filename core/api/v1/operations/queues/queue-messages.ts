@@ -27,7 +27,7 @@ import { countedJson } from "../../framework/lazy-lists.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { bodyBytes } from "./queue-replies.ts";
 import { countRetries, listRetries, releaseRetries } from "./waiting-retries.ts";
-import { removeError, removeStaleErrors, withErrors } from "../../jobs/message-errors.ts";
+import { removeError, removeStaleErrors, withErrors } from "../../../../leader/message-errors.ts";
 import { empty, json } from "../../framework/reply.ts";
 import { bytesOut, bytesToJson } from "../../framework/wire.ts";
 import { PATH, params } from "./queue-path.ts";

@@ -7,9 +7,9 @@ import { CacheBudget, TextCache } from "../../../../flow/text-cache.ts";
 import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
-import { changesAfter } from "../../framework/recent-changes.ts";
+import { changesAfter } from "../../../../replica/recent-changes.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { type RetryKey, type Search, findRetryKeys, retryAt } from "../../jobs/push-recovery.ts";
+import { type RetryKey, type Search, findRetryKeys, retryAt } from "../../../../leader/push-recovery.ts";
 
 const ENTRY_BYTES = 320;
 /** A queue with more retries is scanned each time. */

@@ -9,13 +9,13 @@ import { type TargetPlan, type TargetSecrets, type TargetState, planTarget, secr
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
-import { accessProbe } from "../../../auth/previous-values.ts";
-import { authorOf } from "../../../auth/schedule-author.ts";
-import { readKey } from "../../../read-keys.ts";
+import { accessProbe } from "../../../../access/previous-values.ts";
+import { authorOf } from "../../../../access/schedule-author.ts";
+import { readKey } from "../../../../replica/read-keys.ts";
 import { contentTypeField, delayField, durationField, nameParam, shortDurationField } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { diagnoseTarget, refusalOf } from "../../jobs/push-problems.ts";
+import { diagnoseTarget, refusalOf } from "../../../../leader/push-problems.ts";
 
 const DEFAULTS = { timeoutMs: 30_000, concurrency: 10, minMs: 1_000, maxMs: 3_600_000 };
 

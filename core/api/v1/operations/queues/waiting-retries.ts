@@ -7,10 +7,10 @@ import type { DelayedMessage } from "../../../../recipes/queues/queue-state.ts";
 import { keysUnder, readOf } from "../../../../recipes/requests.ts";
 import { commit, readKeys } from "../../../../recipes/retry.ts";
 import type { KeyValue, TxnRequest } from "../../../../store/command.ts";
-import { readKey } from "../../../read-keys.ts";
+import { readKey } from "../../../../replica/read-keys.ts";
 import { PAGE_BYTES_MAX } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
-import { type RetryKey, type Search, findRetries } from "../../jobs/push-recovery.ts";
+import { type RetryKey, type Search, findRetries } from "../../../../leader/push-recovery.ts";
 import { forEachRetry } from "./retry-keys.ts";
 
 /** Maximum number of concurrent writes. */

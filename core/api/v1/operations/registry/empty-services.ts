@@ -9,10 +9,10 @@ import { isName, nameOfSegment } from "../../../../recipes/names.ts";
 import type { ServiceCatalogue } from "../../../../recipes/registry/services.ts";
 import type { KeyRange } from "../../../../store/command.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { EXPIRY_RECORDS } from "../../jobs/expiry-records.ts";
-import { SERVICES, instancesUnder } from "../../jobs/service-scans.ts";
-import { REQUIREMENTS, RETIREMENTS, readStatements } from "../../jobs/service-statements.ts";
-import { demandReviewOf } from "../../jobs/unmet-demand.ts";
+import { EXPIRY_RECORDS } from "../../../../leader/expiry-records.ts";
+import { SERVICES, instancesUnder } from "../../../../leader/service-scans.ts";
+import { REQUIREMENTS, RETIREMENTS, readStatements } from "../../../../leader/service-statements.ts";
+import { demandReviewOf } from "../../../../health/unmet-demand.ts";
 
 /** The prefixes of the keys on which the result of `withEmptyServices` depends. */
 export const KNOWN_SERVICE_PREFIXES: readonly Bytes[] = [SERVICES, REQUIREMENTS, RETIREMENTS, EXPIRY_RECORDS].map(({ key }) => key);

@@ -6,18 +6,18 @@ import type { ExpiredService } from "../../../../recipes/registry/expired-servic
 import { markRemoved } from "../../../../recipes/registry/registry.ts";
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
-import { checkAccess, checkCurrent, mayRead } from "../../../auth/authorised-member.ts";
-import { checkUser } from "../../../auth/before-proposing.ts";
-import { nameOf } from "../../../auth/caller.ts";
-import { readKey } from "../../../read-keys.ts";
+import { checkAccess, checkCurrent, mayRead } from "../../../../access/authorised-member.ts";
+import { checkUser } from "../../../../access/before-proposing.ts";
+import { nameOf } from "../../../../access/caller.ts";
+import { readKey } from "../../../../replica/read-keys.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
-import { visibleCallers } from "../../../usage/service-callers.ts";
-import { serviceRequestsOf } from "../../../usage/service-requests.ts";
+import { visibleCallers } from "../../../../health/service-callers.ts";
+import { serviceRequestsOf } from "../../../../health/service-requests.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../jobs/expiry-records.ts";
+import { EXPIRED_MAX, RECORDS_MAX, encodeRecord, expiredInstanceOut, parseRecord, recordKey } from "../../../../leader/expiry-records.ts";
 import {
   type DownService,
   askPeers,
@@ -25,8 +25,8 @@ import {
   findServiceProblems,
   requiredServiceOut,
   requiredServices,
-} from "../../jobs/service-problems.ts";
-import { instancesUnder, readExpiries, scanServices } from "../../jobs/service-scans.ts";
+} from "../../../../health/service-problems.ts";
+import { instancesUnder, readExpiries, scanServices } from "../../../../leader/service-scans.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const expiredServiceOut = z.object({

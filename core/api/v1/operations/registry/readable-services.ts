@@ -14,7 +14,7 @@ import type { KeyRange } from "../../../../store/command.ts";
 import { type CurrentList, type ListSource, currentList } from "../../framework/list-cache.ts";
 import type { Call } from "../../framework/operation.ts";
 import { keysIn, readableParts } from "../../framework/readable-keys.ts";
-import { SERVICES } from "../../jobs/service-scans.ts";
+import { SERVICES } from "../../../../leader/service-scans.ts";
 import { KNOWN_SERVICE_PREFIXES, withEmptyServices } from "./empty-services.ts";
 
 interface CatalogueRequest extends Pick<ListSource<ServiceCatalogue>, "toJson"> {

@@ -10,8 +10,8 @@ import type { ReadOptions, RecipeContext } from "../../../../recipes/client-port
 import { tagOf } from "../../../../recipes/follow.ts";
 import { type ServiceCatalogue, type ServiceList, listServices, servicePrefix } from "../../../../recipes/registry/services.ts";
 import { inSlices } from "../../../../flow/steps.ts";
-import { checkUser } from "../../../auth/before-proposing.ts";
-import { nameOf } from "../../../auth/caller.ts";
+import { checkUser } from "../../../../access/before-proposing.ts";
+import { nameOf } from "../../../../access/caller.ts";
 import { currentList } from "../../framework/list-cache.ts";
 import { Listing, listJson } from "../../framework/long-json.ts";
 import { type Call, operation } from "../../framework/operation.ts";

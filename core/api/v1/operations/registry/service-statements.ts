@@ -1,20 +1,20 @@
-/** Operations that say whether a service must be up: see core/api/v1/jobs/service-statements.ts. The grants of the service apply. */
+/** Operations that say whether a service must be up: see core/leader/service-statements.ts. The grants of the service apply. */
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../../bytes/bytes.ts";
 import { errConflict, errNoSuch } from "../../../../errors.ts";
 import { segmentOf } from "../../../../recipes/names.ts";
 import { createdAt, deleteOp, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
 import type { Operation } from "../../../../store/command.ts";
-import { checkAccess } from "../../../auth/authorised-member.ts";
-import { hasKeys } from "../../../read-keys.ts";
+import { checkAccess } from "../../../../access/authorised-member.ts";
+import { hasKeys } from "../../../../replica/read-keys.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { recordKey } from "../../jobs/expiry-records.ts";
-import { askPeers, findServiceProblems } from "../../jobs/service-problems.ts";
-import { countInstances, instancesUnder } from "../../jobs/service-scans.ts";
+import { recordKey } from "../../../../leader/expiry-records.ts";
+import { askPeers, findServiceProblems } from "../../../../health/service-problems.ts";
+import { countInstances, instancesUnder } from "../../../../leader/service-scans.ts";
 import {
   RETIREMENTS,
   RETIREMENTS_MAX,
@@ -22,8 +22,8 @@ import {
   readStatements,
   requirementKey,
   retirementKey,
-} from "../../jobs/service-statements.ts";
-import { demandReviewOf } from "../../jobs/unmet-demand.ts";
+} from "../../../../leader/service-statements.ts";
+import { demandReviewOf } from "../../../../health/unmet-demand.ts";
 import { GROUPS } from "../operation-groups.ts";
 import { forgetExpired } from "./expired-services.ts";
 

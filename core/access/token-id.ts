@@ -1,0 +1,40 @@
+/**
+ * The ID of a scoped token. The store keeps no list of tokens, so the ID alone must be enough to revoke one, and must reveal a typing error.
+ *
+ *     <14 hex digits><2 check digits>-00<expiry in base 36>[-<generation>]
+ *
+ * The zeros tell it from the IDs of releases before 0.11, which have no check digits. Those releases can read both.
+ */
+import { errBadField } from "../errors.ts";
+
+const ID = /^[0-9a-f]{16}-([0-9a-z]{1,9})(?:-(\d+))?$/;
+const WITHOUT_CHECK = /^[0-9a-f]{16}-[1-9a-z][0-9a-z]{0,6}(?:-\d+)?$/;
+const RANDOM_CHARS = 14;
+/** A prime, so that every wrong character and every swap of two neighbors changes the remainder. */
+const MODULUS = 251;
+
+/** @param random at least 14 hex digits */
+export function tokenId(random: string, expSeconds: number, generation: number): string {
+  const [head, tail] = [random.slice(0, RANDOM_CHARS), `-00${expSeconds.toString(36)}${generation === 0 ? "" : `-${generation}`}`];
+  const check = MODULUS - remainderOf(`${head}00${tail}`);
+  return head + check.toString(16).padStart(2, "0") + tail;
+}
+
+/** Returns the generation in the ID of a token. See token-generations.ts. */
+export const parseGeneration = (id: string): number => Number(ID.exec(id)?.[2] ?? 0);
+
+/** Whether an ID has the form of releases before 0.11, in which a typing error cannot be detected. */
+export const lacksCheckDigits = (id: string): boolean => WITHOUT_CHECK.test(id);
+
+/** Returns when a token expires, in seconds since 1970. @throws QuorateError badField if no token can have this ID */
+export function expiryIn(id: string): number {
+  const [, exp] = ID.exec(id) ?? [];
+  if (exp !== undefined && (lacksCheckDigits(id) || remainderOf(id) === 0)) return Number.parseInt(exp, 36);
+  throw errBadField("id", "id: no token has this ID, so nothing was revoked: check it for a typing error, or send the whole token");
+}
+
+function remainderOf(id: string): number {
+  const [hex, tail] = [id.slice(0, RANDOM_CHARS + 2), id.slice(RANDOM_CHARS + 2)];
+  const digits = [...Array.from(tail, (char) => char.charCodeAt(0)), ...Array.from(hex, (char) => Number.parseInt(char, 16))];
+  return digits.reduce((remainder, digit) => (remainder * 16 + digit) % MODULUS, 0);
+}

@@ -1,0 +1,40 @@
+/** Checks a command against permissions in recipe terms, which come from a scoped token or from the roles of a user. */
+import { EMPTY } from "../bytes/bytes.ts";
+import { errPermissionDenied } from "../errors.ts";
+import type { Member } from "../replica/member.ts";
+import { type KeysOf, touchCommand } from "../store/auth/touched-keys.ts";
+import type { CommandBody, LeaseId } from "../store/command.ts";
+import { keysToCheck } from "../store/lease/lease-keys.ts";
+import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
+import { revokedBy } from "../store/txn-extras.ts";
+import type { Need } from "../tokens/verbs.ts";
+import { type Access, checkOf } from "./lease-access.ts";
+import { isRecipeStep } from "./recipe-steps.ts";
+import { changesOf } from "./scoped-changes.ts";
+
+/**
+ * Checks all reads and writes of a command.
+ * @param member not restricted to the caller
+ * @param isFromRecipe see `ProposalAttributes`
+ * @throws QuorateError permissionDenied
+ */
+export function checkVerbs(member: Member, access: Access, body: CommandBody, isFromRecipe = false): void {
+  const { store } = member;
+  const keysNeeding = (need: Need, lease: LeaseId) => keysToCheck(store.lease(lease), checkOf(access, need));
+  const keysOf: KeysOf = (lease) => keysNeeding("write", lease);
+  touchCommand(body, keysOf, (need, range, by, compare = [], branch = []) => {
+    if (need === "read" ? access.permits(need, range) : changesOf(by, compare).every((one) => access.permits(one, range))) return;
+    const checked = by?.op === "put" ? "checkedPut" : by?.op === "delete" ? "checkedDelete" : undefined;
+    if (checked === undefined || !access.permits(checked, range)) throw errPermissionDenied();
+    if (!isFromRecipe && !isRecipeStep({ store, nowMs: member.time(), by: by!, compare, branch })) throw errPermissionDenied();
+  });
+  // A shared lease is no client's session. Revoking it would delete the events of a topic, or reset a rate limit.
+  for (const lease of leasesRevoked(body).filter(isSharedLease)) {
+    if (!keysNeeding("delete", lease).every((key) => access.permits("delete", { key, end: EMPTY }))) throw errPermissionDenied();
+  }
+}
+
+/** The leases that a command may revoke. */
+export function leasesRevoked(body: CommandBody): LeaseId[] {
+  return body.kind === "leaseRevoke" ? [body.id] : body.kind === "txn" ? revokedBy(body) : [];
+}
