@@ -190,6 +190,15 @@ export default defineConfig({
     },
     ...CLIENT_LAYERS.map(layerRules),
     {
+      files: ["client/hono/**/*.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          { patterns: CLIENT.map((pattern) => ({ ...pattern, group: pattern.group.filter((name) => !name.startsWith("hono")) })) },
+        ],
+      },
+    },
+    {
       files: ["diagnosis/**/*.ts"],
       rules: { "no-restricted-imports": ["error", { patterns: CLIENT.map(exceptReplyTypes) }] },
     },

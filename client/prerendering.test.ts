@@ -1,7 +1,7 @@
 /** Calls that can be answered from memory, while Next.js prerenders a page. test/pack/next-app.test.ts does the same with a real build. */
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { config } from "../quorate-client/hono/config.ts";
+import { config } from "./hono/config.ts";
 import { startTestStore } from "../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../testing/test-store.ts";
 

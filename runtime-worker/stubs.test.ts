@@ -5,7 +5,7 @@ import { addToCounter, connect, fromEnv } from "../client/client.ts";
 import { platform } from "../client/host.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey } from "../core/recipes/requests.ts";
-import { fromContext } from "../quorate-client/hono/hono.ts";
+import { fromContext } from "../client/hono/hono.ts";
 import { TestStore } from "../testing/test-store.ts";
 import { fetchStore } from "./package.ts";
 

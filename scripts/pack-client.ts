@@ -14,7 +14,7 @@ import { type InputOptions, type OutputOptions, type Plugin, rolldown } from "ro
 import { dts } from "rolldown-plugin-dts";
 import { withStructuralClasses } from "./declarations.ts";
 
-const FOLDER = join(import.meta.dirname, "..", "quorate-client");
+const FOLDER = join(import.meta.dirname, "..", "client");
 const ROOT = join(FOLDER, "..");
 
 /** The source of each entry. */
@@ -24,11 +24,11 @@ const ENTRIES: Readonly<Record<string, string>> = {
   etcd: "client/etcd",
   edge: "client/edge",
   idb: "client/idb-cache",
-  hono: "quorate-client/hono/hono",
-  "hono-rate-limiter": "quorate-client/stores/rate-limiter",
-  "better-auth": "quorate-client/stores/better-auth",
-  keyv: "quorate-client/stores/keyv",
-  unstorage: "quorate-client/stores/unstorage",
+  hono: "client/hono/hono",
+  "hono-rate-limiter": "client/stores/rate-limiter",
+  "better-auth": "client/stores/better-auth",
+  keyv: "client/stores/keyv",
+  unstorage: "client/stores/unstorage",
 };
 
 /** For `await using`. The bundler drops this directive from core/recipes/client-port.ts, where it is explained. */

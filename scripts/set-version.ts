@@ -8,10 +8,10 @@ const VERSION = String.raw`\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?`;
 
 /** Patterns of files, and of the text that precedes the version in them. */
 const PLACES: readonly (readonly [files: string, before: string])[] = [
-  ["{,quorate-client/}package.json", String.raw`^  "version": "`],
-  ["package-lock.json", String.raw`(?:"name": "quorate",|"quorate-client": \{)\s+"version": "`],
+  ["{,client/}package.json", String.raw`^  "version": "`],
+  ["package-lock.json", String.raw`"name": "quorate(?:-client)?",\s+"version": "`],
   ["runtime-node/deploy/helm/quorate/Chart.yaml", "^(?:version|appVersion): "],
-  ["{README,quorate-client/README,docs/*/*}.md", String.raw`quorate(?:-client)?[-:]|^…(?=${VERSION}…$)`],
+  ["{README,client/README,docs/*/*}.md", String.raw`quorate(?:-client)?[-:]|^…(?=${VERSION}…$)`],
 ];
 
 /** The files that state a version, as they would be with this one. Only those that differ are returned. */

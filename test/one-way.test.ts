@@ -36,7 +36,7 @@ describe("the scaffold", () => {
   });
 });
 
-const isShownToUsers = (path: string): boolean => /^(docs\/examples\/.+\/.+\.(ts|toml)|quorate-client\/README\.md)$/.test(path);
+const isShownToUsers = (path: string): boolean => /^(docs\/examples\/.+\/.+\.(ts|toml)|client\/README\.md)$/.test(path);
 
 /** All code that a user may copy. The reference lists every way. */
 const SAMPLES: readonly { readonly path: string; readonly text: string }[] = [

@@ -7,7 +7,7 @@ export const SUITES = ["quick", "short", "integration", "matrix", "clients", "ku
 export type Suite = (typeof SUITES)[number];
 
 /** Tests next to their sources. They leave no global state behind, so that many files can share a process. */
-const UNIT_TESTS = "{adapters,bench,client,core,diagnosis,quorate-client,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
+const UNIT_TESTS = "{adapters,bench,client,core,diagnosis,runtime-node,runtime-worker,scripts,testing}/**/*.test.ts";
 
 /** For each suite that CI does not run, the test that stands in for it there. Those for `matrix` are named at `REPETITIONS`. */
 const SMOKE_TESTS: Readonly<Record<Exclude<Suite, "quick" | "short" | "integration" | "matrix">, string>> = {
@@ -99,7 +99,7 @@ export const RULES: readonly (readonly [suite: Suite, patterns: readonly string[
       "core/replica/{cluster,wrong-clocks}.test.ts",
       "core/store/{memory-state-storage,old-values,snapshot/snapshot,watch/watch-hub.model}.test.ts",
       "core/store/mvcc/{copied-versions,long-range,memory-version-store}.test.ts",
-      "quorate-client/hono/guarantees.test.ts",
+      "client/hono/guarantees.test.ts",
       "runtime-browser/store.test.ts",
       "runtime-node/{cli/render/template,cli/render/template-results,snapshot/renewed}.test.ts",
       "runtime-worker/namespace-member.test.ts",
@@ -195,7 +195,7 @@ const IN_PROCESS = [
 /** Tests of the code that calls Hono. */
 const USES_HONO = [
   "core/api/app/mountable.test.ts",
-  "quorate-client/hono/*.test.ts",
+  "client/hono/*.test.ts",
   "runtime-node/{hono-client,member-app,mounted,server}.test.ts",
 ];
 

@@ -41,7 +41,7 @@ jobs:
       - if: runner.os != 'Windows'
         run: npm ci && npm test
       - run: npm run example -- lock
-      - run: npm pack . ./quorate-client && node test/pack/smoke.ts
+      - run: npm pack . ./client && node test/pack/smoke.ts
       # This step is last, because the server runs until the job ends.
       - name: npm ci && npm start
         run: |
@@ -62,7 +62,7 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: 24
-      - run: npm ci && npm pack . ./quorate-client && npm run sbom
+      - run: npm ci && npm pack . ./client && npm run sbom
       - uses: actions/upload-artifact@v7
         with:
           name: packages

@@ -26,7 +26,7 @@ jobs:
       - uses: actions/setup-node@v7
         with:
           node-version: 24
-      - run: npm ci && npm pack . ./quorate-client
+      - run: npm ci && npm pack . ./client
       - run: node test/pack/smoke.ts . --newest-peers
 
   simulation:

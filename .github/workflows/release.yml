@@ -15,7 +15,7 @@ jobs:
           persist-credentials: false
       - name: Compare the packages with the tag
         run: |
-          for file in package.json quorate-client/package.json; do
+          for file in package.json client/package.json; do
             if ! jq -e '"v" + .version == env.GITHUB_REF_NAME and has("repository")' "$file"; then
               echo "::error file=$file::The version must be ${GITHUB_REF_NAME#v}, and the repository must be set."
               exit 1

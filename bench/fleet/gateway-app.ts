@@ -2,7 +2,7 @@
 import { serve } from "@hono/node-server";
 import { Hono } from "hono";
 import { proxy } from "hono/proxy";
-import { fromContext } from "../../quorate-client/hono/hono.ts";
+import { fromContext } from "../../client/hono/hono.ts";
 
 const [port, instancePort] = process.argv.slice(2);
 

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import * as sdk from "../../client/all.ts";
 import { VERSION_OVERHEAD_BYTES } from "../../core/store/mvcc/version.ts";
 import { KINDS } from "../../core/tokens/verbs.ts";
-import { idempotent } from "../../quorate-client/hono/idempotent.ts";
+import { idempotent } from "../../client/hono/idempotent.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { secretOf } from "../helpers/signed-delivery.ts";

@@ -48,13 +48,13 @@ async function run(cwd: string, command: string, args: readonly string[], env: N
 /** Packs a copy of the sources, because test/pack may be building in the project at the same time. @returns the tarball */
 async function packClient(): Promise<string> {
   const [copy, output] = [tempDir("sources"), tempDir("tarball")];
-  for (const path of ["core", "client", "quorate-client", "scripts", "LICENSE", "package.json", "tsconfig.base.json"])
+  for (const path of ["core", "client", "scripts", "LICENSE", "package.json", "tsconfig.base.json"])
     cpSync(join(PROJECT_ROOT, path), join(copy, path), {
       recursive: true,
-      filter: (from) => from !== join(PROJECT_ROOT, "quorate-client", "dist"),
+      filter: (from) => from !== join(PROJECT_ROOT, "client", "dist"),
     });
   symlinkSync(join(PROJECT_ROOT, "node_modules"), join(copy, "node_modules"));
-  await run(join(copy, "quorate-client"), "npm", ["pack", "--pack-destination", output]);
+  await run(join(copy, "client"), "npm", ["pack", "--pack-destination", output]);
   return join(output, readdirSync(output)[0]!);
 }
 

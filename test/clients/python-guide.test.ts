@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { defineJobs, job } from "../../quorate-client/all.ts";
+import { defineJobs, job } from "../../client/all.ts";
 import { PAGES, codeBlocks } from "../docs/pages.ts";
 import { createApp } from "../helpers/create-app.ts";
 import { freePort } from "../helpers/free-port.ts";

@@ -20,7 +20,7 @@ export interface User {
 export const ROOT: User = { uid: 0, gid: 0 };
 const IS_ROOT = process.getuid?.() === 0;
 /** What the command needs, in a clone or in the package. */
-const PARTS = ["package.json", "dist", "adapters", "client", "console", "core", "diagnosis", "quorate-client", "runtime-node"];
+const PARTS = ["package.json", "dist", "adapters", "client", "console", "core", "diagnosis", "runtime-node"];
 const UNUSED = /\.(map|d\.[cm]?ts|test\.ts)$/;
 
 /** The user that stands for another in this process. */

@@ -35,8 +35,7 @@ test("the SDK reference is up to date; otherwise run npm run docs:generate", { t
 
 test("it has every entry point of quorate-client, and a heading or a line for every value that the client exports", async () => {
   const pages = pagesIn(REFERENCE);
-  for (const entry of entriesOf(join(PROJECT_ROOT, "quorate-client")))
-    expect(pages["sdk.md"]).toContain(`| \`quorate-client${entry.slice(1)}\` |`);
+  for (const entry of entriesOf(join(PROJECT_ROOT, "client"))) expect(pages["sdk.md"]).toContain(`| \`quorate-client${entry.slice(1)}\` |`);
   const names = Object.keys(await import("../../client/all.ts"));
   expect(names.length).toBeGreaterThan(100);
   expect(names.filter((name) => placesOf(name) !== 1)).toEqual([]);

@@ -22,7 +22,7 @@ export function setup(): void {
 
 function packBoth(): string {
   const folder = tempDir("tarballs");
-  execSync(`npm pack --silent . ./quorate-client --pack-destination "${folder}"`, {
+  execSync(`npm pack --silent . ./client --pack-destination "${folder}"`, {
     cwd: PROJECT_ROOT,
     stdio: ["ignore", "ignore", "inherit"],
   });

@@ -11,7 +11,7 @@ import { type FullClient, connectAll } from "../../client/all.ts";
 import type { Incident } from "../../diagnosis/incident.ts";
 import type { ExpiredService } from "../../core/recipes/registry/expired-service.ts";
 import { attenuate } from "../../core/tokens/scoped-token.ts";
-import { config } from "../../quorate-client/hono/config.ts";
+import { config } from "../../client/hono/config.ts";
 import { type Alert, firingAlerts } from "../helpers/firing-alerts.ts";
 import { StoreAt, quorate } from "../helpers/namespace-lab.ts";
 import type { CommandResult } from "../helpers/run-command.ts";

@@ -18,7 +18,7 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient, toolsFolder } from "./install.ts";
 
-const SOURCE = join(PROJECT_ROOT, "quorate-client");
+const SOURCE = join(PROJECT_ROOT, "client");
 
 /** Bytes of a program that has only `connect`, minified and compressed. It has about 28,500. */
 const CONNECT_MAX = 29_500;

@@ -44,7 +44,7 @@ function pack(source: string): Packed {
 /** The package `quorate`. */
 export const packedServer = once(() => pack(findTarball("quorate") ?? PROJECT_ROOT));
 /** The package `quorate-client`. */
-export const packedClient = once(() => pack(findTarball("quorate-client") ?? join(PROJECT_ROOT, "quorate-client")));
+export const packedClient = once(() => pack(findTarball("quorate-client") ?? join(PROJECT_ROOT, "client")));
 
 /** Writes an empty project. Below full depth, it pins the versions in our lock file, so that a new release elsewhere cannot fail CI. */
 function writeProject(folder: string): void {

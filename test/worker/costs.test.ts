@@ -134,7 +134,7 @@ test.each<[string, Workload]>([
 });
 
 test("no schedule of a sample takes more than a tenth of the free plan", () => {
-  const patterns = ["{client,diagnosis,docs/examples,runtime-node/{cli,connection}}/**/*.ts", "quorate-client/README.md"];
+  const patterns = ["{client,diagnosis,docs/examples,runtime-node/{cli,connection}}/**/*.ts", "client/README.md"];
   const sources = globSync(patterns, { cwd: PROJECT_ROOT })
     .filter((path) => !path.endsWith(".test.ts"))
     .map((path) => ({ path, text: readFileSync(join(PROJECT_ROOT, path), "utf8") }));

@@ -15,8 +15,8 @@ const ALLOW = ["tasks:*:manage", "schedules:*:manage"];
 const ALIAS = {
   hono: "hono",
   zod: "zod",
-  "quorate-client/all": join(PROJECT_ROOT, "quorate-client/all.ts"),
-  "quorate-client/hono": join(PROJECT_ROOT, "quorate-client/hono/hono.ts"),
+  "quorate-client/all": join(PROJECT_ROOT, "client/all.ts"),
+  "quorate-client/hono": join(PROJECT_ROOT, "client/hono/hono.ts"),
 };
 
 /** Saves the files of the guide. @returns the main module of a Worker that has them */

@@ -2,7 +2,7 @@
 import { Hono } from "hono";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type FullClient, defineJobs, job, json, setLogger } from "../../../client/all.ts";
-import { exclusive, idempotent } from "../../../quorate-client/hono/hono.ts";
+import { exclusive, idempotent } from "../../../client/hono/hono.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
 let store: TestStore;

@@ -2,7 +2,7 @@
 import { Hono, type MiddlewareHandler } from "hono";
 import { expect, expectTypeOf, test } from "vitest";
 import { FullClient, type Hold, bytes, connect, fromEnv, json, text, textEvents } from "../../../client/all.ts";
-import { exclusive, fromContext } from "../../../quorate-client/hono/hono.ts";
+import { exclusive, fromContext } from "../../../client/hono/hono.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
 function testWithClient(name: string, body: (q: FullClient) => Promise<void>): void {

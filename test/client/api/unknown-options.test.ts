@@ -6,11 +6,11 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import * as z from "zod";
 import * as sdk from "../../../client/all.ts";
 import { edgeReplica } from "../../../client/edge.ts";
-import * as hono from "../../../quorate-client/hono/hono.ts";
-import { betterAuthStorage } from "../../../quorate-client/stores/better-auth.ts";
-import { keyvStore } from "../../../quorate-client/stores/keyv.ts";
-import { rateLimitStore } from "../../../quorate-client/stores/rate-limiter.ts";
-import { unstorageDriver } from "../../../quorate-client/stores/unstorage.ts";
+import * as hono from "../../../client/hono/hono.ts";
+import { betterAuthStorage } from "../../../client/stores/better-auth.ts";
+import { keyvStore } from "../../../client/stores/keyv.ts";
+import { rateLimitStore } from "../../../client/stores/rate-limiter.ts";
+import { unstorageDriver } from "../../../client/stores/unstorage.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
 type Callable = (...args: unknown[]) => unknown;

@@ -7,7 +7,7 @@ import { Client } from "../../../client/client.ts";
 import type { Platform } from "../../../client/host.ts";
 import { serviceFetch } from "../../../client/registry/service-fetch.ts";
 import type { HttpStore } from "../../../client/transport/http-store.ts";
-import { config } from "../../../quorate-client/hono/config.ts";
+import { config } from "../../../client/hono/config.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

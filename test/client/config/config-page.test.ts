@@ -3,7 +3,7 @@ import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
 import { type Config, type ConfigChanges, type ConfigUpdate, type FullClient, bytes, json, setLogger, text } from "../../../client/all.ts";
-import { config as middleware } from "../../../quorate-client/hono/config.ts";
+import { config as middleware } from "../../../client/hono/config.ts";
 import type { TestNetwork, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

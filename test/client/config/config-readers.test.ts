@@ -6,7 +6,7 @@ import { type FullClient, bytes, connectAll, json, readConfig, text } from "../.
 import { jsonOf } from "../../../console/parts/recipes/yaml-conversion.ts";
 import { allOf, valuesIn } from "../../../console/parts/recipes/namespace-values.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
-import { config } from "../../../quorate-client/hono/config.ts";
+import { config } from "../../../client/hono/config.ts";
 import { type Data, readSources } from "../../../runtime-node/cli/render/sources.ts";
 import { settingsFor } from "../../../runtime-node/cli/run/program-settings.ts";
 import { runCommand } from "../../helpers/run-command.ts";

@@ -3,7 +3,7 @@ import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, expectTypeOf, onTestFinished, test } from "vitest";
 import * as z from "zod";
 import { Config, type FullClient, type StandardSchema, bytes, json, setLogger, text } from "../../../client/all.ts";
-import { type ConfigOptions, config } from "../../../quorate-client/hono/config.ts";
+import { type ConfigOptions, config } from "../../../client/hono/config.ts";
 import type { TestNetwork, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

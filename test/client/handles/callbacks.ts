@@ -1,7 +1,7 @@
 /** Callbacks that the client runs in the background. Each one fails. jobs.test.ts covers the handlers of jobs, which need a pushing store. */
 import { once } from "node:events";
 import * as sdk from "../../../client/all.ts";
-import { unstorageDriver } from "../../../quorate-client/stores/unstorage.ts";
+import { unstorageDriver } from "../../../client/stores/unstorage.ts";
 import type { Context, Handle, Opened } from "./program.ts";
 
 /** Passes a callback that throws, and returns what closes the handle. */

@@ -2,8 +2,8 @@
 import { Hono, type MiddlewareHandler } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { text } from "../../../client/all.ts";
-import { config, exclusive, idempotent } from "../../../quorate-client/hono/hono.ts";
-import { rateLimitStore } from "../../../quorate-client/stores/rate-limiter.ts";
+import { config, exclusive, idempotent } from "../../../client/hono/hono.ts";
+import { rateLimitStore } from "../../../client/stores/rate-limiter.ts";
 import type { Context, Handle } from "./program.ts";
 import { LONG, badKey } from "./watches.ts";
 

@@ -3,13 +3,13 @@ import { readFileSync } from "node:fs";
 import * as edge from "../../../client/edge.ts";
 import * as etcd from "../../../client/etcd.ts";
 import * as idb from "../../../client/idb-cache.ts";
-import * as all from "../../../quorate-client/all.ts";
-import * as client from "../../../quorate-client/client.ts";
-import * as hono from "../../../quorate-client/hono/hono.ts";
-import * as betterAuth from "../../../quorate-client/stores/better-auth.ts";
-import * as keyv from "../../../quorate-client/stores/keyv.ts";
-import * as rateLimiter from "../../../quorate-client/stores/rate-limiter.ts";
-import * as unstorage from "../../../quorate-client/stores/unstorage.ts";
+import * as all from "../../../client/all.ts";
+import * as client from "../../../client/client.ts";
+import * as hono from "../../../client/hono/hono.ts";
+import * as betterAuth from "../../../client/stores/better-auth.ts";
+import * as keyv from "../../../client/stores/keyv.ts";
+import * as rateLimiter from "../../../client/stores/rate-limiter.ts";
+import * as unstorage from "../../../client/stores/unstorage.ts";
 
 export const ENTRIES: Readonly<Record<string, object>> = {
   ".": client,
@@ -25,7 +25,7 @@ export const ENTRIES: Readonly<Record<string, object>> = {
 };
 
 export function publishedEntries(): string[] {
-  const manifest = readFileSync(new URL("../../../quorate-client/package.json", import.meta.url), "utf8");
+  const manifest = readFileSync(new URL("../../../client/package.json", import.meta.url), "utf8");
   return Object.keys((JSON.parse(manifest) as { exports: object }).exports).filter((entry) => entry !== "./package.json");
 }
 

@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import * as z from "zod";
 import * as sdk from "../../../client/all.ts";
-import { unstorageDriver } from "../../../quorate-client/stores/unstorage.ts";
+import { unstorageDriver } from "../../../client/stores/unstorage.ts";
 import type { Context, Handle, Opened } from "./program.ts";
 
 /** Every change contains this text. */

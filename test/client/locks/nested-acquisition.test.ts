@@ -1,7 +1,7 @@
 /** A locked function that asks for its own lock would wait forever. Other calls for that lock wait for their turn. */
 import { Hono } from "hono";
 import { expect } from "vitest";
-import { exclusive } from "../../../quorate-client/hono/exclusive.ts";
+import { exclusive } from "../../../client/hono/exclusive.ts";
 import { sentenceTests } from "../queues/sentence-tests.ts";
 
 const test = sentenceTests();

@@ -3,7 +3,7 @@ import { Hono } from "hono";
 import { Webhook } from "standardwebhooks";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type FullClient, type PushedMessage, type SubscriptionEvent, json, listTargets, verifyDelivery } from "../../../client/all.ts";
-import { delivery } from "../../../quorate-client/hono/hono.ts";
+import { delivery } from "../../../client/hono/hono.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 import { secretOf } from "../../helpers/signed-delivery.ts";

@@ -9,7 +9,7 @@ import * as z from "zod";
 import { signedDelivery, secretOf } from "../../helpers/signed-delivery.ts";
 import { bytes, json } from "../../../client/keys/values.ts";
 import { verifyDelivery } from "../../../client/push/verify-delivery.ts";
-import { type DeliveryOptions, delivery } from "../../../quorate-client/hono/hono.ts";
+import { type DeliveryOptions, delivery } from "../../../client/hono/hono.ts";
 
 const secret = secretOf("first");
 const other = secretOf("second");

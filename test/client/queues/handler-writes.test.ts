@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { Hono } from "hono";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { type FullClient, type JobContext, type Txn, defineJobs, job } from "../../../client/all.ts";
-import { delivery } from "../../../quorate-client/hono/delivery.ts";
+import { delivery } from "../../../client/hono/delivery.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 import { freePort } from "../../helpers/free-port.ts";
 import { EMPTY, MINUTE, secret, url } from "../../helpers/job-lab.ts";

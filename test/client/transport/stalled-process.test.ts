@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type FullClient, Limiter, setLogger } from "../../../client/all.ts";
 import type { OperationStore } from "../../../client/wire/wire.ts";
 import { overlay } from "../../../core/overlay.ts";
-import { exclusive } from "../../../quorate-client/hono/hono.ts";
+import { exclusive } from "../../../client/hono/hono.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

@@ -62,7 +62,7 @@ function printNextSteps(directory: string, hasPackage: boolean): void {
   commands.push(`npx wrangler dev ${CONFIG}`);
   console.log(`\nNext, run it on this machine:\n\n  ${commands.join("\n  ")}`);
   if (missing.length === 0) return;
-  console.log("\nIn a clone of Quorate, npm pack . ./quorate-client creates the tarballs.");
+  console.log("\nIn a clone of Quorate, npm pack . ./client creates the tarballs.");
   console.log("Commit vendor/, so that other machines can install the project.");
 }
 

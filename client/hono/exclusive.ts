@@ -1,8 +1,8 @@
 /** Lets one request at a time through, across all instances of a program. */
 import type { Context, MiddlewareHandler } from "hono";
-import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../../client/client.ts";
-import { runUnderLock } from "../../client/locks/nested-locks.ts";
-import { checkCommitted, trackTxns } from "../../client/operations/uncommitted.ts";
+import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../client.ts";
+import { runUnderLock } from "../locks/nested-locks.ts";
+import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
 import { nameFrom } from "../digest.ts";

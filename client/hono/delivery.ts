@@ -1,8 +1,8 @@
 /** Receives the messages that the store pushes. */
 import type { Context, MiddlewareHandler } from "hono";
-import { handleMessage } from "../../client/queues/message-writes.ts";
-import type { Codec } from "../../client/keys/values.ts";
-import { type PushedMessage, type VerifyOptions, checkVerifyOptions, verifyParts } from "../../client/push/verify-delivery.ts";
+import { handleMessage } from "../queues/message-writes.ts";
+import type { Codec } from "../keys/values.ts";
+import { type PushedMessage, type VerifyOptions, checkVerifyOptions, verifyParts } from "../push/verify-delivery.ts";
 import { isReason } from "../../core/errors.ts";
 import { httpError } from "./call-store.ts";
 

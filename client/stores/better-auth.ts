@@ -1,5 +1,5 @@
 /** The entry `quorate-client/better-auth`: a secondary storage for Better Auth. */
-import type { Client, TxnDone, TxnFound } from "../../client/client.ts";
+import type { Client, TxnDone, TxnFound } from "../client.ts";
 import { digest } from "../digest.ts";
 import { checkPrefix } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";

@@ -5,8 +5,8 @@
  * the claim expires.
  */
 import type { Context, MiddlewareHandler } from "hono";
-import type { Duration } from "../../client/client.ts";
-import { SERVICE_HEADER } from "../../client/registry/service-header.ts";
+import type { Duration } from "../client.ts";
+import { SERVICE_HEADER } from "../registry/service-header.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errBadField } from "../../core/errors.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";

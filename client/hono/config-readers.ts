@@ -1,10 +1,10 @@
 /** The two ways in which the `config` middleware types a configuration: by a schema, or by the types of defaults. */
-import type { ConfigSnapshot, RecipeContext, StandardSchema } from "../../client/client.ts";
-import { type ConfigEntries, ConfigHistory, type ConfigState } from "../../client/config/config-history.ts";
-import { type Checked, type ConfigIssue, checkState } from "../../client/config/config-schema.ts";
-import { replaceInvalidValues } from "../../client/config/invalid-keys.ts";
-import { type StateChoice, chooseState } from "../../client/config/valid-state.ts";
-import { warnOnce } from "../../client/warnings.ts";
+import type { ConfigSnapshot, RecipeContext, StandardSchema } from "../client.ts";
+import { type ConfigEntries, ConfigHistory, type ConfigState } from "../config/config-history.ts";
+import { type Checked, type ConfigIssue, checkState } from "../config/config-schema.ts";
+import { replaceInvalidValues } from "../config/invalid-keys.ts";
+import { type StateChoice, chooseState } from "../config/valid-state.ts";
+import { warnOnce } from "../warnings.ts";
 import { type ConfigEntry, readConfig } from "../../core/recipes/config/config.ts";
 import { describeConfigKey, parseConfigValue } from "../../core/recipes/config/values.ts";
 import { configValue } from "./config-value.ts";

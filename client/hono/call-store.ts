@@ -1,8 +1,8 @@
 /** Shared by all middleware: resolves the client, and applies `timeout` and `onError` to calls to the store. */
 import type { Context } from "hono";
 import { HTTPException } from "hono/http-exception";
-import { type Client, type ConnectOptions, type Duration, type FullClient, fromEnv } from "../../client/all.ts";
-import { hasOwnStore } from "../../client/env.ts";
+import { type Client, type ConnectOptions, type Duration, type FullClient, fromEnv } from "../all.ts";
+import { hasOwnStore } from "../env.ts";
 import { isReason } from "../../core/errors.ts";
 import { timeoutOption } from "../../core/recipes/durations.ts";
 import { responseTimer } from "../../core/recipes/response-timer.ts";

@@ -1,5 +1,5 @@
 /** The entry `quorate-client/keyv`: a store for Keyv. */
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../client.ts";
 import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";

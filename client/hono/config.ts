@@ -1,12 +1,12 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { CacheTable, cacheKey } from "../../client/cached/cache-table.ts";
-import { CachedRead } from "../../client/cached/cached-read.ts";
-import { type Tagged, readIfChanged } from "../../client/cached/conditional-read.ts";
-import { configRoute } from "../../client/cached/config-route.ts";
-import type { ConfigSnapshot, Duration, StandardSchema } from "../../client/client.ts";
-import { isConfigSchema } from "../../client/config/config-schema.ts";
-import type { HttpStore } from "../../client/transport/http-store.ts";
+import { CacheTable, cacheKey } from "../cached/cache-table.ts";
+import { CachedRead } from "../cached/cached-read.ts";
+import { type Tagged, readIfChanged } from "../cached/conditional-read.ts";
+import { configRoute } from "../cached/config-route.ts";
+import type { ConfigSnapshot, Duration, StandardSchema } from "../client.ts";
+import { isConfigSchema } from "../config/config-schema.ts";
+import type { HttpStore } from "../transport/http-store.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";

@@ -1,2 +1,0 @@
-/** The entry `quorate-client/all`: the same as `quorate/client/all`. */
-export * from "../client/all.ts";
