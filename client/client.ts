@@ -321,4 +321,3 @@ export {
 export { type TextSubscriptionEvent, textEvents } from "./keys/text-events.ts";
 export type * from "../core/recipes/push/subscription-events.ts";
 export { type PushedMessage, type VerifyOptions, verifyDelivery } from "./push/verify-delivery.ts";
-export * from "./deprecated.ts";

@@ -2,7 +2,6 @@
  * The client of `quorate/client/all`, which has every recipe as a method. Methods without options look at `arguments`, because programs
  * without type checks can pass some.
  */
-import type { Bytes } from "../core/bytes/bytes.ts";
 import { errBadField } from "../core/errors.ts";
 import type { CallOptions } from "../core/recipes/client-port.ts";
 import { type Duration, milliseconds } from "../core/recipes/durations.ts";
@@ -24,7 +23,7 @@ import { resumeHold } from "./session/hold.ts";
 import { Limiter, type LimiterOptions } from "./counters/limiter.ts";
 import { acquireLock, breakLock, queueForLock, releaseLock, resumeLock, tryLock, withLock } from "./locks/lock.ts";
 import type { LockHold } from "./locks/lock-hold.ts";
-import type { InferredLockOptions, LockWork, OptionsOrWork, WorkOrOptions } from "./locks/lock-overloads.ts";
+import type { InferredLockOptions, LockWork } from "./locks/lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./locks/lock-reads.ts";
 import { acquireLocks } from "./locks/locks.ts";
 import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
@@ -66,9 +65,6 @@ import { type Codec, type StandardSchema, json, text } from "./keys/values.ts";
 import { refuseOptions, refuseUnknown, withoutOptions } from "../core/recipes/unknown-options.ts";
 import { checkAcquireOptions } from "./locks/entry-options.ts";
 import { CallOrder } from "./operations/call-order.ts";
-
-/** The default of tasks and elections, whose callers decode the values themselves. */
-const undecoded: Codec<Bytes, Data> = { encode: dataOf, decode: (value) => value };
 
 /** A schedule that adds messages to a queue, by a cron expression or at a fixed interval. */
 export interface ScheduleSpec extends Pick<Schedule, "cron" | "tz" | "queue" | "overlap"> {
@@ -155,15 +151,9 @@ export class FullClient extends Client {
    * });
    * ```
    */
-  withLock<T>(name: string, work: (hold: LockHold) => Promise<T>, options?: LockOptions): Promise<T>;
-  /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
-  withLock<Given, T, const Read extends LockRead>(
-    name: string,
-    first: OptionsOrWork<Given, T, Read>,
-    ...rest: WorkOrOptions<Given, T, Read>
-  ): Promise<T>;
+  withLock<T>(name: string, work: (hold: LockHold) => Promise<T>): Promise<T>;
   withLock<T>(name: string, ...rest: unknown[]): Promise<T> {
-    return withLock(this, name, ...(rest as [LockOptions, LockWork<T, []>])); // it accepts both orders
+    return withLock(this, name, ...(rest as [LockOptions, LockWork<T, []>])); // the options may be missing
   }
 
   /** Acquires several locks, all or none. */
@@ -418,9 +408,9 @@ export class FullClient extends Client {
 
   /** A task: a specification for workers, which has the type of the codec, and their progress reports. */
   task<T, In>(name: string, codec: Codec<T, In>): Task<T, In>;
-  /** @deprecated Pass a codec, such as `text`. Without one, the specification is read as a byte string. */
-  task(name: string): Task<Bytes, Data>;
-  task(name: string, codec: Codec<unknown, never> = undecoded): Task<unknown, never> {
+  /** A task whose specification is text. */
+  task(name: string): Task<string>;
+  task(name: string, codec: Codec<unknown, never> = text): Task<unknown, never> {
     refuseOptions("q.task", arguments[2]);
     return taskOf(this, name, codec);
   }
@@ -436,9 +426,9 @@ export class FullClient extends Client {
 
   /** A leader election whose candidates publish values of the codec. */
   election<T, In>(name: string, codec: Codec<T, In>): Election<T, In>;
-  /** @deprecated Pass a codec, such as `text`. Without one, the values are read as byte strings. */
-  election(name: string): Election<Bytes, Data>;
-  election(name: string, codec: Codec<unknown, never> = undecoded): Election<unknown, never> {
+  /** A leader election whose candidates publish text. */
+  election(name: string): Election<string>;
+  election(name: string, codec: Codec<unknown, never> = text): Election<unknown, never> {
     refuseOptions("q.election", arguments[2]);
     return electionOf(this, name, codec);
   }

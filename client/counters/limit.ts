@@ -27,7 +27,7 @@ const LAST_ATTEMPT_MS = 1_000;
  * @throws QuorateError `conflict` if there is no rule; `badField`
  */
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
-  refuseUnknown("takeFromLimit", options, ["n", "reserve", "rule", "idempotencyKey", "signal", "until", "shouldRetry", "isPassing"]);
+  refuseUnknown("takeFromLimit", options, ["n", "reserve", "rule", "idempotencyKey", "signal", "until", "shouldRetry"]);
   refuseUnknownInRule(options.rule);
   return runOperation("takeFromLimit", local.takeFromLimit, [context, name, subject, options], async (store) => {
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;

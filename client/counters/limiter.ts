@@ -29,8 +29,6 @@ export interface LimiterOptions extends Partial<Rule> {
   onError?: "allow" | "deny" | { local: Rule } | undefined;
   /** How long to try to reach the store before `onError` applies. A blocked event loop extends it. At least 1 ms. Default 1 s. */
   timeout?: Duration | undefined;
-  /** @deprecated Use `timeout`. */
-  patience?: Duration | undefined;
 }
 
 /** The result of `Limiter.take`. */
@@ -195,7 +193,7 @@ export class Limiter {
 
 /** Refuses options that are unknown, or have no effect without another. @throws QuorateError `badField` */
 function checkOptions(options: LimiterOptions): void {
-  refuseUnknown("limiter", options, ["limit", "per", "burst", "reserve", "for", "onError", "timeout", "patience"]);
+  refuseUnknown("limiter", options, ["limit", "per", "burst", "reserve", "for", "onError", "timeout"]);
   const { limit, per, burst, reserve, onError = "deny" } = options;
   if ((limit ?? per ?? burst) !== undefined && (limit === undefined || per === undefined)) {
     const missing = limit === undefined ? "limit" : "per";

@@ -25,12 +25,10 @@ export interface ReachOptions {
   onError?: "allow" | "deny" | undefined;
   /** How long to try to reach the store before `onError` applies. Default 2 s. */
   timeout?: Duration | undefined;
-  /** @deprecated Use `timeout`. */
-  patience?: Duration | undefined;
 }
 
 /** The names in `ReachOptions`. */
-export const REACH_OPTIONS = ["onError", "timeout", "patience"] as const;
+export const REACH_OPTIONS = ["onError", "timeout"] as const;
 
 /** Call it when middleware is created, so that a mistake does not wait for a request or an outage. @throws QuorateError `badField` */
 export function checkReachOptions(options: ReachOptions): void {

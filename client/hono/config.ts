@@ -96,7 +96,7 @@ export function config(
     ? schemaReader(namespace, shape, { allowsDefaults })
     : defaultsReader(namespace, shape, { logsInvalid: onInvalid === undefined, allowsDefaults });
   const caches = new CacheTable<StoreConfig>();
-  const isWaitFixed = (options.timeout ?? options.patience) !== undefined;
+  const isWaitFixed = options.timeout !== undefined;
 
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);

@@ -38,8 +38,6 @@ export interface IdempotentOptions extends ReachOptions {
   owner: (c: Context) => string | undefined | Promise<string | undefined>;
   /** Minimum retention of stored responses. Default 1 day. */
   retention?: Duration | undefined;
-  /** @deprecated Use `retention`. */
-  keep?: Duration | undefined;
   /**
    * How long, at least, a key stays blocked after the instance that ran its request has died. Then the request can run again. Default 30 s,
    * which frees the key within 2 minutes.
@@ -49,8 +47,6 @@ export interface IdempotentOptions extends ReachOptions {
   required?: boolean | undefined;
   /** Whether to store a response. Otherwise a retry runs the handler again. Default: all except 503 and errors with `Retry-After`. */
   shouldStore?: ((response: Response) => boolean | Promise<boolean>) | undefined;
-  /** @deprecated Use `shouldStore`. */
-  keeps?: ((response: Response) => boolean) | undefined;
   /** Prefix of the keys in the store. Default: `idempotent/`. */
   prefix?: string | undefined;
 }
@@ -68,7 +64,7 @@ const UNKNOWN_OUTCOME: StoredResponse = {
   body: /* @__PURE__ */ btoa("the first request with this Idempotency-Key met an outage, and may or may not have been carried out\n"),
 };
 
-const OPTIONS = [...REACH_OPTIONS, "retention", "keep", "ttl", "required", "owner", "shouldStore", "keeps", "prefix"] as const;
+const OPTIONS = [...REACH_OPTIONS, "retention", "ttl", "required", "owner", "shouldStore", "prefix"] as const;
 
 const OWNER_MISSING =
   "idempotent needs the option owner to tell a retry from another user's request: pass owner: (c) => c.var.user.id, " +
@@ -90,8 +86,8 @@ export function idempotent(client: ClientSource, options: IdempotentOptions): Mi
   refuseUnknown("idempotent", options, OPTIONS);
   if (typeof options?.owner !== "function") throw errBadField("owner", OWNER_MISSING);
   checkReachOptions(options);
-  const { retention, ttl = "30s", required = false, owner, shouldStore = options.keeps ?? isFinal, prefix = "idempotent/" } = options;
-  const retentionMs = retention === undefined ? milliseconds(options.keep ?? "1d", "keep") : milliseconds(retention, "retention");
+  const { retention = "1d", ttl = "30s", required = false, owner, shouldStore = isFinal, prefix = "idempotent/" } = options;
+  const retentionMs = milliseconds(retention, "retention");
   // `sharedLeaseFor` would keep the responses of a day for up to three.
   const responseLease = retentionMs === ONE_DAY_LEASE.keepMs ? ONE_DAY_LEASE : sharedLeaseFor(retentionMs);
   const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: responseLease };

@@ -1,6 +1,6 @@
 /** The parameters of the locks' overloads. Those with `Given` only improve the compiler's messages: see client/overloads.ts. */
 import type { LockOptions } from "../../core/recipes/locks/lock.ts";
-import type { GivenAs, IfGiven, PlainOptions } from "../overloads.ts";
+import type { GivenAs } from "../overloads.ts";
 import type { LockHold } from "./lock-hold.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./lock-reads.ts";
 
@@ -12,19 +12,3 @@ export type LockWork<T, Read extends LockRead> = (
 
 /** The options of `acquireLock` and `tryLock`: those for reading keys if the given ones have `read`, otherwise the plain ones. */
 export type InferredLockOptions<Given, Read extends LockRead> = GivenAs<Given, { read: unknown }, LockReadOptions<Read>, LockOptions>;
-
-/** What follows the name in `withLock`: the options if the given argument looks like options, otherwise the work. */
-export type OptionsOrWork<Given, T, Read extends LockRead> = GivenAs<
-  Given,
-  PlainOptions,
-  Partial<LockReadOptions<Read>>,
-  (hold: LockHold) => Promise<T>
->;
-
-/** What follows `OptionsOrWork`: the work after options, and optional options after the work. */
-export type WorkOrOptions<Given, T, Read extends LockRead> = IfGiven<
-  Given,
-  PlainOptions,
-  [work: LockWork<T, Read>],
-  [options?: LockOptions | undefined]
->;

@@ -16,7 +16,7 @@ import { alwaysRetried } from "../wire/request-id.ts";
 import { acquireOrQueue, releaseByLease, resumeAcquisition } from "./acquisition.ts";
 import { type AnyLockOptions, acquireAndRead, lockResource, requestAndWait, requestIfFree } from "./lock-acquisition.ts";
 import type { LockHold } from "./lock-hold.ts";
-import type { InferredLockOptions, LockWork, OptionsOrWork, WorkOrOptions } from "./lock-overloads.ts";
+import type { InferredLockOptions, LockWork } from "./lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./lock-reads.ts";
 import { refuseNested, runUnderLock } from "./nested-locks.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -151,23 +151,15 @@ export function withLock<T, const Read extends LockRead = []>(
  * });
  * ```
  */
-export function withLock<T>(context: RecipeContext, name: string, work: (hold: LockHold) => Promise<T>, options?: LockOptions): Promise<T>;
-/** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
-export function withLock<Given, T, const Read extends LockRead>(
-  context: RecipeContext,
-  name: string,
-  first: OptionsOrWork<Given, T, Read>,
-  ...rest: WorkOrOptions<Given, T, Read>
-): Promise<T>;
+export function withLock<T>(context: RecipeContext, name: string, work: (hold: LockHold) => Promise<T>): Promise<T>;
 export async function withLock<T>(context: RecipeContext, name: string, first: unknown, second?: unknown): Promise<T> {
-  const isWorkFirst = typeof first === "function";
-  const work = (isWorkFirst ? first : second) as (hold: Hold, grant?: object) => Promise<T>;
-  const options = (isWorkFirst ? second : first) as AnyLockOptions | undefined;
-  if (typeof work !== "function") throw errBadField("work", "withLock needs a function to run, before or after its options");
-  const hold = (await acquireLock(context, name, options)) as LockHold;
+  const hasOptions = typeof first !== "function";
+  if (!hasOptions && second !== undefined) throw errBadField("options", "withLock takes its options before the function, not after it");
+  const work = (hasOptions ? second : first) as (hold: Hold, grant?: object) => Promise<T>;
+  if (typeof work !== "function") throw errBadField("work", "withLock needs a function to run as its last argument");
+  const hold = (await acquireLock(context, name, hasOptions ? (first as AnyLockOptions | undefined) : undefined)) as LockHold;
   // A function that does not expect values may have an optional second parameter of its own.
-  const expectsValues = !isWorkFirst || options?.read !== undefined;
-  const run = (): Promise<T> => (expectsValues ? work(hold, { values: hold.values }) : work(hold));
+  const run = (): Promise<T> => (hasOptions ? work(hold, { values: hold.values }) : work(hold));
   trackTxns(hold);
   const result = await whileHeld(hold, () => runUnderLock(context, hold, run));
   checkCommitted(hold, `withLock(${JSON.stringify(name)})`);

@@ -5,7 +5,7 @@ import { nameFrom } from "../digest.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** Options of `rateLimitStore`. @interface */
-export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" | "patience" | "reserve" | "for">;
+export type RateLimitStoreOptions = Pick<LimiterOptions, "onError" | "timeout" | "reserve" | "for">;
 
 /** The options of hono-rate-limiter that its store has to know. */
 export interface RateLimitSettings {
@@ -35,7 +35,7 @@ export interface RateLimitStore {
  * @param name the name of the limit in the store
  */
 export function rateLimitStore(client: Client, name: string, options: RateLimitStoreOptions = {}): RateLimitStore {
-  refuseUnknown("rateLimitStore", options, ["onError", "timeout", "reserve", "for", "patience"]);
+  refuseUnknown("rateLimitStore", options, ["onError", "timeout", "reserve", "for"]);
   let rule: { readonly limit: number; readonly windowMs: number; readonly limiter: Limiter } | undefined;
   return {
     init: ({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }) => {

@@ -34,10 +34,6 @@ export interface Call<T> extends HttpRequest, Queueing {
   // `any`, because 0.1 had no headers, and later releases always had them. Programs of both compile.
   // eslint-disable-next-line typescript/no-explicit-any
   decode(body: string, headers?: any): T;
-  /** @deprecated not used: the client retries by itself if a member lags, or a lease exists */
-  instead?(error: unknown): Call<T> | undefined;
-  /** @deprecated not used: see `Wire.batch` */
-  part?: { message: object; read(result: object): T };
 }
 
 /** A parsed line of a stream. `alive` is a heartbeat, which may have the revision of the member that serves the watch. */
@@ -89,16 +85,6 @@ export interface Wire {
   authorization(token: string): string;
   /** Parses an error. @param path of the request @returns undefined if the body is not of this protocol, such as a proxy's */
   errorOf(status: number, body: string, path?: string): QuorateError | undefined;
-  /** @deprecated not used: each call has a request of its own */
-  batch?: BatchWire;
-  /** @deprecated not used */
-  revokeWith?(id: LeaseId, key: Bytes, created: number): Call<void>;
-}
-
-/** @deprecated */
-export interface BatchWire {
-  callsMax: number;
-  call(messages: readonly object[], repeatable: boolean): Call<readonly (object | QuorateError)[]>;
 }
 
 /** Like `StreamCall`, but a batch of changes needs no `kind`. */

@@ -94,12 +94,9 @@ export function holdTtlSeconds(ttl: Duration = "15s", longest: LongestTtl = "1h"
   return Math.ceil(ms / 1_000);
 }
 
-/** Converts the option `timeout`, or its deprecated alias, to milliseconds. @throws QuorateError `badField` */
-export function timeoutOption(
-  { timeout, patience }: Partial<Record<"timeout" | "patience", Duration | undefined>>,
-  defaultMs: number,
-): number {
-  if (timeout === undefined) return optionalMs(patience, "patience") ?? defaultMs;
+/** Converts the option `timeout` to milliseconds. @throws QuorateError `badField` */
+export function timeoutOption({ timeout }: { readonly timeout?: Duration | undefined }, defaultMs: number): number {
+  if (timeout === undefined) return defaultMs;
   const ms = milliseconds(timeout, "timeout");
   if (ms < 1) throw errBadField("timeout", `timeout must be at least 1ms; it is ${timeout}`);
   return ms;

@@ -28,8 +28,6 @@ export interface RecipeRetryOptions extends CallOptions {
    * `retry` option of `connect` applies instead.
    */
   shouldRetry?: (error: unknown) => boolean;
-  /** @deprecated Use `shouldRetry`. */
-  isPassing?: (error: unknown) => boolean;
 }
 
 /**
@@ -127,7 +125,7 @@ export async function withRetries<T>(
   attempt: (isAgain: boolean) => Promise<T>,
   options: RecipeRetryOptions = {},
 ): Promise<T> {
-  const { signal, until = host.monotonicMs() + TIMEOUT_MS, shouldRetry = options.isPassing ?? isTransient } = options;
+  const { signal, until = host.monotonicMs() + TIMEOUT_MS, shouldRetry = isTransient } = options;
   let requests = 0;
   /** A later refusal does not show that this attempt had no effect. */
   let unknown: QuorateError | undefined;

@@ -37,8 +37,7 @@ export function describe(...comments: readonly (Comment | undefined)[]): string 
     .replace(/^QuorateError ?/, "")
     .replace(/(^|[,;] )`?badField`?(?=$|;)/, "")
     .replace(/^; /, "");
-  const deprecated = sentence("**Deprecated:**", tag("@deprecated"));
-  return [deprecated, longest(summaryOf), sentence("Returns", tag("@returns")), sentence("**Throws**", errors)].filter(Boolean).join(" ");
+  return [longest(summaryOf), sentence("Returns", tag("@returns")), sentence("**Throws**", errors)].filter(Boolean).join(" ");
 }
 
 /** A sentence for each parameter that has a comment, in this signature or in that of the equivalent function. */

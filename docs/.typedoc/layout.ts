@@ -59,7 +59,7 @@ function itemsOf(project: ProjectReflection): Item[] {
 function sectionOf({ name, declaration, entry, kind }: Item): Section | undefined {
   const chosen = SECTIONS.find(({ first }) => first?.includes(name));
   if (chosen !== undefined || kind === "member") return chosen;
-  if (METHOD_OF.has(name) || LOW_LEVEL.has(name) || declaration.isDeprecated()) return undefined;
+  if (METHOD_OF.has(name) || LOW_LEVEL.has(name)) return undefined;
   const section = SECTIONS.find(({ modules }) => modules.test(moduleOf(declaration)));
   if (section !== undefined || entry === undefined) return section;
   throw new Error(`${name} has no section: add ${moduleOf(declaration)} to docs/.typedoc/contents.ts`);

@@ -38,7 +38,6 @@ function lowLevelRow({ name, declaration }: Item): string[] {
 function index({ items, placed }: Layout): string {
   const exported = items.filter(({ entry }) => entry !== undefined);
   const lowLevel = exported.filter(({ name }) => LOW_LEVEL.has(name));
-  const deprecated = exported.filter(({ declaration }) => declaration.isDeprecated());
   const line = (section: Section): string => {
     const names = namesOf(placed.filter((one) => one.section === section && one.kind !== "type"));
     return `- [${section.title}](${addressOf(section)})${names === "" ? "" : `: ${names}`}`;
@@ -64,11 +63,6 @@ function index({ items, placed }: Layout): string {
     "The recipes are built from these exports of `quorate-client`, which apps rarely need. They take and return undecoded bytes. Your editor shows their full documentation.",
     table(["Export", "Description"], lowLevel.filter(({ kind }) => kind !== "type").map(lowLevelRow)),
     `The low-level types are ${namesOf(lowLevel.filter(({ kind }) => kind === "type"))}.`,
-    "## Deprecated",
-    "These names still work. Deprecated options and methods are marked where they are listed.",
-    deprecated
-      .map(({ name, declaration }) => `- \`${name}\`: ${describe(commentOf(declaration)).replace("**Deprecated:** ", "")}`)
-      .join("\n"),
   ]);
 }
 

@@ -100,7 +100,6 @@ export async function barrierState(context: RecipeContext, name: string, options
     "minRevision",
     "until",
     "shouldRetry",
-    "isPassing",
   ]);
   const { kvs, revision } = await readKeys(context, readOf(oneKey(keyOf(name))), options);
   return { closed: kvs[0]?.createRevision ?? null, revision };

@@ -192,7 +192,7 @@ describe("recipes as methods", () => {
       await using next = await waiting;
       expect(next.fence).toBeGreaterThan(hold.fence);
     }
-    expect(await one.withLock(prefix, async (held) => held.signal.aborted, { ttl: "5s" })).toBe(false);
+    expect(await one.withLock(prefix, { ttl: "5s" }, async (held) => held.signal.aborted)).toBe(false);
   });
 
   test("all kinds of recipes work", async () => {

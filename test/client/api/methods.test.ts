@@ -24,12 +24,14 @@ testWithClient("an object in place of text is refused with advice", async (q) =>
   await expect(q.kv.put("user", {} as string)).rejects.toThrow("q.keys(prefix, json())");
 });
 
-testWithClient("a task decodes its specification only with a codec", async (q) => {
+testWithClient("a task and an election use the codec text by default", async (q) => {
   const task = q.task("import", text);
   expect((await task.state()).spec).toBeNull();
   await task.direct("Grüße");
   expect((await task.state()).spec).toBe("Grüße");
-  expect((await q.task("import").state()).spec).toBe(text.encode("Grüße"));
+  expect((await q.task("import").state()).spec).toBe("Grüße");
+  await using _ = await q.election("city").campaign("Köln");
+  expect((await q.election("city").leader())?.value).toBe("Köln");
 });
 
 testWithClient("an election encodes and decodes the values of its candidates", async (q) => {

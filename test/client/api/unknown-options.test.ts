@@ -124,7 +124,7 @@ const HOLD = "guard releaseWith handOver unwatch";
 
 /** Each object with methods, and the methods to skip: those that are internal, send nothing and have no options, or are tested below. */
 const OBJECTS: [name: string, create: () => object | Promise<object>, skipped?: string][] = [
-  ["functions", () => sdk, `${COMPUTING} withLock whenGone pickInstance publishConfig revokeToken setLogger waitForMessages untilWorthIt`],
+  ["functions", () => sdk, `${COMPUTING} withLock whenGone pickInstance publishConfig revokeToken setLogger waitForMessages`],
   ["q", () => q, "withLock"],
   ["keys", () => q.keys(newName()), "under at withCodec watchDecoded"],
   ["nearCache", () => q.nearCache(q.keys(newName())), "get entries"],
@@ -184,7 +184,6 @@ const TARGET = { url: "https://app.test/hook" };
 
 test.each<[string, () => unknown]>([
   ["withLock", () => q.withLock("a", UNKNOWN, async () => {})],
-  ["withLock, after the function", () => sdk.withLock(q, "a", async () => {}, UNKNOWN)],
   ["whenGone", () => sdk.whenGone(q, "a", "b", UNKNOWN)],
   ["pickInstance", () => sdk.pickInstance(q, "a", UNKNOWN)],
   ["publishConfig", () => sdk.publishConfig(q, "a", [], UNKNOWN)],

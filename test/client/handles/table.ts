@@ -168,7 +168,7 @@ export const TABLE: readonly Row[] = [
   row("whenSize", watches.whenSize, "whenGroup whenSize whenEmpty whenGone", WAIT),
   row("whenRolledOut", watches.whenRolledOut, "whenRolledOut", WAIT),
   row("barrier.wait", watches.barrierWait, "waitAtBarrier", WAIT),
-  row("take with wait", watches.take, "takeMessages waitForMessages untilWorthIt", WAIT),
+  row("take with wait", watches.take, "takeMessages waitForMessages", WAIT),
   row("wait for a lock", awaited(leases.lock), "acquireLock acquireLockUnder queueForLock resumeLock", QUEUED),
   row("wait for several locks", awaited(leases.locks), "acquireLocks", QUEUED, { cutOff: CONTINUES }),
   row("wait for a read lock", awaited(leases.readLock, leases.writeLock), "acquireRead queueForRw resumeRw", QUEUED),

@@ -16,14 +16,21 @@ async function failToDecode(store: TestStore, q: FullClient, options: LockOption
   await expect(store.run(q.lock("l", { ...options, read }))).rejects.toMatchObject({ reason: "badValue" });
 }
 
-test("the work gets the values, unless it comes first and no keys are read", async () => {
+test("the work gets the values, if there are options", async () => {
   await using store = await startTestStore();
   const { q } = store.client();
   const countArguments = async (...given: unknown[]): Promise<number> => given.length;
   expect(await store.run(q.withLock("l", countArguments))).toBe(1);
-  expect(await store.run(q.withLock("l", countArguments, { read: ["n"] } as LockOptions))).toBe(2);
   expect(await store.run(q.withLock("l", {}, countArguments))).toBe(2);
   await expect(store.run(q.withLock("l", {}, undefined as never))).rejects.toMatchObject({ details: { field: "work" } });
+});
+
+test("options after the work are refused, before it runs", async () => {
+  await using store = await startTestStore();
+  const work = vi.fn<() => Promise<void>>();
+  const call = store.client().q.withLock("l", work as never, { wait: "1s" } as never);
+  await expect(store.run(call)).rejects.toThrow("withLock takes its options before the function");
+  expect(work).not.toHaveBeenCalled();
 });
 
 test("tryLock needs one request, with or without keys to read", async () => {

@@ -85,7 +85,7 @@ describe("a request that is delivered again to another member", () => {
     const lab = await threeMembers();
     const q = twice(lab);
     const session = await lab.time.run(q.session());
-    expect(await lab.time.run(q.withLock("a", async () => "done", { session }))).toBe("done");
+    expect(await lab.time.run(q.withLock("a", { session }, async () => "done"))).toBe("done");
   });
 
   test("proclaims once", async () => {

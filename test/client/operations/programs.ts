@@ -81,7 +81,7 @@ export const PROGRAMS: Readonly<Record<string, (q: sdk.FullClient) => Promise<un
     return [await task.direct("v1", 0), await task.report("w", { state: "running" }, session), await task.forget("w"), await task.delete()];
   },
   locks: async (q) => [
-    await q.withLock("l", async ({ fence }) => [fence, await q.tryLock("l")], { ttl }),
+    await q.withLock("l", { ttl }, async ({ fence }) => [fence, await q.tryLock("l")]),
     await (await q.locks(["a", "b"], { ttl })).release(),
     await (await q.lock("shared", { session: await q.session({ ttl }) })).release(),
     (await q.lock("broken", { ttl })).fence,

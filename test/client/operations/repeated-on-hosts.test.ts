@@ -17,7 +17,7 @@ async function expectEffectsOnce({ client }: DeployedStore): Promise<void> {
   expect([await q.counter("c").add(), await q.counter("c").get()]).toEqual([1n, 1n]);
   await q.queue("q").put("a");
   expect([(await q.queue("q").take()).length, (await q.queue("q").take()).length]).toEqual([1, 0]);
-  expect(await q.withLock("l", async () => "done", { ttl: "10m" })).toBe("done");
+  expect(await q.withLock("l", { ttl: "10m" }, async () => "done")).toBe("done");
   // Without a custom `fetch`, the signal watches the lock through a WebSocket on Workers.
   for (const one of [q, connectAll(client)]) {
     const signal = await one.withLock("l", { read: ["balance"] }, async (hold, { values }) => {

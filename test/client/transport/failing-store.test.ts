@@ -152,7 +152,7 @@ describe("while the store does not answer", () => {
 describe("an acquisition whose response is late", () => {
   test.each<[string, (q: FullClient) => Promise<unknown>]>([
     ["a lock", (q) => q.lock("a", { ttl: "2s" })],
-    ["work with a lock", (q) => withLock(q, "a", () => Promise.reject(new Error("it has begun")), { ttl: "2s" })],
+    ["work with a lock", (q) => withLock(q, "a", { ttl: "2s" }, () => Promise.reject(new Error("it has begun")))],
     ["a lock for writing", (q) => q.rwlock("a").write({ ttl: "2s" })],
     ["a permit", (q) => q.semaphore("a", 1).acquire(1, { ttl: "2s" })],
     ["the leadership", (q) => q.election("a").campaign("me", { ttl: "2s" })],

@@ -341,7 +341,8 @@ describe("/v3/maintenance and /v3/cluster", () => {
   it.each<[string, Record<string, string>, boolean]>([
     ["a client of etcd", { "user-agent": "curl/8", accept: "*/*" }, true],
     ["a client that asks for it", { "quorate-snapshot-format": "etcd", connection: "close" }, true],
-    ["the command of a release before 0.2, which only reads Quorate's format", { connection: "close" }, false],
+    ["a client that does not identify itself", { connection: "close" }, true],
+    ["the command", { "quorate-snapshot-format": "quorate" }, false],
   ])("selects the snapshot format: %s", async (_who, headers, isEtcd) => {
     const reply = await handle("/v3/maintenance/snapshot", "{}", "POST", headers);
     const first = await new Promise<string>((resolve) =>

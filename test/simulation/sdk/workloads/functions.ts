@@ -132,7 +132,7 @@ function application(lab: Lab, client: ClientProcess, { beliefs, orders }: Work)
   const locked = exclusive(q, "job", { wait: "1500ms" });
   app.post("/exclusive/plain", locked, async (c) => c.text(await criticalSection(c.var.hold!)));
   app.post("/exclusive/stream", locked, (c) => streamed(c, () => criticalSection(c.var.hold!)));
-  app.post("/with-lock", async (c) => c.text(await q.withLock("job", criticalSection, { signal: client.timeout(1_000) })));
+  app.post("/with-lock", async (c) => c.text(await q.withLock("job", { signal: client.timeout(1_000) }, criticalSection)));
   app.post("/orders/:kind", idempotent(q, { owner: (c) => c.req.header("cookie") }), (c) => {
     const cookie = c.req.header("cookie")!;
     const receipt = `${cookie} ${orders.push(`${cookie} ${c.req.header("idempotency-key")}`)}`;

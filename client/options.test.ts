@@ -1,6 +1,6 @@
-/** Renamed options and exports work under both their current and their deprecated names. */
+/** Options that several recipes and adapters share: each takes effect, and a name that it no longer has is refused. */
 import { Hono, type MiddlewareHandler } from "hono";
-import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { startTestStore } from "../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../testing/test-store.ts";
 import * as sdk from "./client.ts";
@@ -20,7 +20,8 @@ async function post(middleware: MiddlewareHandler, handler = (): void => {}): Pr
   return app.request("/", { method: "POST", headers: { "idempotency-key": "a" } });
 }
 
-describe.each([{ timeout: "300ms" }, { patience: "300ms" }, { timeout: "300ms", patience: "1m" }])("%j", (options) => {
+describe("timeout", () => {
+  const options = { timeout: "300ms" } as const;
   test.each<[string, () => Promise<unknown>]>([
     ["Limiter", () => client.q.limiter("a", { limit: 1, per: "1s", ...options }).take("me")],
     ["config", () => post(config(client.q, "a", {}, options))],
@@ -45,12 +46,8 @@ describe.each([{ timeout: "300ms" }, { patience: "300ms" }, { timeout: "300ms", 
   });
 });
 
-test.each(["timeout", "patience"])("an invalid %s is rejected by its own name", (name) => {
-  expect(() => client.q.limiter("a", { [name]: "soon" })).toThrow(name);
-});
-
-test.each(["retention", "keep"])("%s is how long idempotent replays a response", async (name) => {
-  const [middleware, handler] = [idempotent(client.q, { owner: () => "ada", [name]: "10s" }), vi.fn<() => void>()];
+test("retention is how long idempotent replays a response", async () => {
+  const [middleware, handler] = [idempotent(client.q, { owner: () => "ada", retention: "10s" }), vi.fn<() => void>()];
   for (const ms of [0, 9_000, 60_000]) {
     await store.advance(ms);
     await store.run(post(middleware, handler));
@@ -58,33 +55,34 @@ test.each(["retention", "keep"])("%s is how long idempotent replays a response",
   expect(handler).toHaveBeenCalledTimes(2);
 });
 
-test.each(["shouldStore", "keeps"])("%s decides whether idempotent stores a response", async (name) => {
-  await store.run(post(idempotent(client.q, { owner: () => "ada", [name]: () => false })));
+test("shouldStore decides whether idempotent stores a response", async () => {
+  await store.run(post(idempotent(client.q, { owner: () => "ada", shouldStore: () => false })));
   expect(store.keys("idempotent/")).toEqual({});
 });
 
-test.each(["shouldRetry", "isPassing"])("%s decides whether a recipe retries", async (name) => {
+test("shouldRetry decides whether a recipe retries", async () => {
   const range = vi.spyOn(client.q.store, "range").mockRejectedValueOnce(new Error("once"));
-  await store.run(sdk.barrierState(client.q, "a", { [name]: () => true }));
+  await store.run(sdk.barrierState(client.q, "a", { shouldRetry: () => true }));
   expect(range).toHaveBeenCalledTimes(2);
 });
 
-test("deprecated exports equal their replacements", () => {
-  expect(sdk.untilWorthIt).toBe(sdk.waitForMessages);
-  expectTypeOf<sdk.TurnOptions>().toEqualTypeOf<sdk.AcquireOptions>();
-  expectTypeOf<sdk.Flying>().toEqualTypeOf<sdk.InFlightMessage>();
-  expectTypeOf<sdk.Act>().toEqualTypeOf<sdk.AllowedRequest>();
-});
-
 test.each([
+  ["soon", "timeout"],
   [0, "at least 1ms"],
   [NaN, "it is NaN"],
   [Infinity, "it is Infinity"],
-])("the timeout %d is rejected", (timeout, message) => {
+])("the timeout %s is rejected", (timeout, message) => {
   expect(() => client.q.limiter("a", { timeout: timeout as never })).toThrow(message);
 });
 
-test("a limiter with a patience of 0 still sends its request", async () => {
-  client.network.latencyMs = () => 10;
-  expect(await store.run(client.q.limiter("a", { limit: 1, per: "1s", patience: 0 }).take("me"))).toMatchObject({ by: "store" });
+test.each<[string, (options: object) => unknown]>([
+  ["patience", (options) => client.q.limiter("a", options)],
+  ["patience", (options) => config(client.q, "a", {}, options)],
+  ["patience", (options) => exclusive(client.q, "a", options)],
+  ["patience", (options) => rateLimitStore(client.q, "a", options)],
+  ["keep", (options) => idempotent(client.q, { owner: () => "ada", ...options })],
+  ["keeps", (options) => idempotent(client.q, { owner: () => "ada", ...options })],
+  ["isPassing", (options) => sdk.barrierState(client.q, "a", options)],
+])("%s is refused (%#)", async (name, call) => {
+  await expect(async () => call({ [name]: "1s" })).rejects.toThrow(`has no option "${name}"`);
 });
