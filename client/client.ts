@@ -64,7 +64,6 @@ export {
 export { TypedConfig, type TypedConfigChanges, type TypedConfigUpdate } from "./config/typed-config.ts";
 export type { TypedConfigView, TypedNearConfig } from "./config/typed-near-config.ts";
 export { type Codec, type StandardSchema, type SyncCodec, bytes, json, text } from "./keys/values.ts";
-export type { Wire } from "./wire/wire.ts";
 
 export { type ErrorCode, QuorateError, isQuorateError } from "../core/errors.ts";
 export type { ErrorReason } from "../core/error-reasons.ts";

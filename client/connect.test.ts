@@ -3,7 +3,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { errPermissionDenied } from "../core/errors.ts";
 import { unlessAborted } from "../core/recipes/scope.ts";
 import { virtualPlatform } from "../test/helpers/virtual-platform.ts";
-import { type OpenOptions, openStore } from "./connect.ts";
+import { type ConnectOptions, openStore } from "./connect.ts";
 import { type Platform, platform } from "./host.ts";
 import type { ObjectBinding } from "./transport/binding.ts";
 import type { Fetch } from "./transport/http-store.ts";
@@ -20,7 +20,7 @@ const responding = (text: string): Fetch => {
 };
 const bindingOf = (fetch: Fetch): ObjectBinding => ({ idFromName: String, get: () => ({ fetch: (to, init = {}) => fetch(to, init) }) });
 
-test.each<[string, OpenOptions, { sender: string; hibernates: boolean }]>([
+test.each<[string, ConnectOptions, { sender: string; hibernates: boolean }]>([
   ["nothing else", { url }, { sender: "global", hibernates: true }],
   ["another wire", { url, wire: v1Wire() }, { sender: "global", hibernates: true }],
   ["a custom fetch", { url, fetch: responding("custom") }, { sender: "custom", hibernates: false }],
@@ -42,7 +42,7 @@ test("without an address, the error names both options", () => {
 
 test("what is known about a store is shared only by clients that reach it in the same way", () => {
   const [fetch, binding] = [responding("{}"), bindingOf(responding("{}"))];
-  const loadOf = (options: OpenOptions): unknown => openStore(options).store.load;
+  const loadOf = (options: ConnectOptions): unknown => openStore(options).store.load;
   expect(loadOf({ url })).toBe(loadOf({ url }));
   expect(loadOf({ url, fetch })).toBe(loadOf({ url, fetch }));
   expect(loadOf({ url, fetch })).not.toBe(loadOf({ url }));
@@ -50,7 +50,7 @@ test("what is known about a store is shared only by clients that reach it in the
 });
 
 /** Options around a `fetch` that is also the global one. */
-type OptionsWith = (fetch: Fetch) => OpenOptions;
+type OptionsWith = (fetch: Fetch) => ConnectOptions;
 
 test.each<[string, OptionsWith, boolean]>([
   ["nothing else", () => ({ url: "http://batches.test" }), true],

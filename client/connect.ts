@@ -23,7 +23,7 @@ import { explainLateRenewal } from "./transport/worker-limits.ts";
 import { Txn } from "./keys/txn.ts";
 import { type Codec, text } from "./keys/values.ts";
 import { v1Wire } from "./wire/v1.ts";
-import type { HttpWire, Wire, ClientStore } from "./wire/wire.ts";
+import type { Wire, ClientStore } from "./wire/wire.ts";
 import { warnOnce } from "./warnings.ts";
 import { refuseOptions, refuseUnknown } from "../core/recipes/unknown-options.ts";
 
@@ -120,6 +120,8 @@ export const CONNECT_OPTIONS = [
 function checkOptions(options: ConnectOptions): void {
   refuseUnknown("connect", options, CONNECT_OPTIONS);
   refuseUnknown("retry", options.retry, ["attempts", "attemptMs"]);
+  if (options.wire !== undefined && typeof options.wire?.methods !== "function")
+    throw errBadField("wire", "wire must be the result of etcdWire(): other protocols are not supported");
   const given = (...names: (keyof ConnectOptions)[]): string[] => names.filter((name) => options[name] !== undefined);
   const [first, second] = given("url", "endpoints", "binding");
   if (second !== undefined) throw errBadField(second, `${first} and ${second} both name the store: remove one`);
@@ -129,18 +131,13 @@ function checkOptions(options: ConnectOptions): void {
   if (unused !== undefined) throw errBadField(unused, `${unused} has no effect without binding: remove it`);
 }
 
-/** Like `ConnectOptions`, but also accepts the internal v1 wire. */
-export interface OpenOptions extends Omit<ConnectOptions, "wire"> {
-  readonly wire?: HttpWire | undefined;
-}
-
 /**
  * Creates the parts of a client, for programs that also use the wire protocol themselves.
  * @param openSocket opens the WebSocket of a watch. Default: one for each
  * @throws QuorateError `badField`
  */
 export function openStore(
-  given: OpenOptions,
+  given: ConnectOptions,
   openSocket: HttpStoreOptions["socketBody"] = socketBody,
 ): { readonly store: HttpStore; readonly host: Host } {
   const { url, ...transport } = transportOf(given, openSocket);
@@ -174,7 +171,7 @@ interface Transport extends Pick<HttpStoreOptions, "fetch" | "hasCustomFetch" | 
 }
 
 /** How requests reach the store: through a binding, with a custom `fetch`, or in the default way. */
-function transportOf(given: OpenOptions, openSocket: HttpStoreOptions["socketBody"]): Transport {
+function transportOf(given: ConnectOptions, openSocket: HttpStoreOptions["socketBody"]): Transport {
   if (given.binding) {
     const bound = throughBinding(given.binding, given);
     return { url: bound.url, fetch: bound.fetch, hasCustomFetch: true, socketBody: bound.openSocket, hibernates: true };
@@ -183,29 +180,28 @@ function transportOf(given: OpenOptions, openSocket: HttpStoreOptions["socketBod
   if (given.fetch) return { url: given.url, fetch: given.fetch, hasCustomFetch: true };
   return {
     url: given.url,
-    // Another wire may need all of `Headers`. Wrapped, because some hosts refuse to call `fetch` as a method of another object.
-    fetch: given.wire ? (input, init) => fetch(input, init) : storeFetch,
+    fetch: storeFetch,
     hasCustomFetch: false,
     socketBody: hasWebSocket() ? openSocket : undefined,
   };
 }
 
 /** Schedules the sending of a batch. undefined: each call is sent by itself. */
-function deferForBatches(given: OpenOptions): Defer | undefined {
+function deferForBatches(given: ConnectOptions): Defer | undefined {
   if (given.platform) return given.platform.defer;
   // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
   return given.fetch || given.binding ? undefined : hostDefer();
 }
 
 /** Clients with the same owner share the limit on concurrent calls. */
-function queueOwnerOf(given: OpenOptions): object {
+function queueOwnerOf(given: ConnectOptions): object {
   if (given.platform) return given.platform;
   // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
   if (typeof given.token === "function") return given.token;
   return given.fetch ?? given.binding ?? platform;
 }
 
-function hostOf(place: Platform, clock: StoreClock, known: KnownStore, { waitUntil }: OpenOptions): ClientHost {
+function hostOf(place: Platform, clock: StoreClock, known: KnownStore, { waitUntil }: ConnectOptions): ClientHost {
   return {
     monotonicMs: () => place.monotonicMs(),
     wallMs: () => place.wallMs(),

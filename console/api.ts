@@ -10,7 +10,7 @@ import { openStore } from "../client/connect.ts";
 import { callTimeoutMs } from "../client/transport/retry-policy.ts";
 import { gatewayWire } from "../client/wire/etcd-gateway.ts";
 import { v1Wire } from "../client/wire/v1.ts";
-import type { Call, HttpWire } from "../client/wire/wire.ts";
+import type { Call, Wire } from "../client/wire/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
 import { isTransient, isUnknown } from "../core/recipes/retry.ts";
 import { NAMESPACE_PATH, STORE } from "./base.ts";
@@ -71,7 +71,7 @@ const ANY = "-" as Bytes;
  * Watches use a WebSocket that all tabs share. Browsers allow six HTTP/1.1 connections per server across all tabs: with a stream in each
  * tab, the seventh would never load. If a proxy blocks WebSockets, watches fall back to polling.
  */
-function watchingWire(): HttpWire {
+function watchingWire(): Wire {
   const wire = v1Wire();
   return {
     ...wire,

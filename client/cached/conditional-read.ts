@@ -18,7 +18,7 @@ export interface TaggedRoute<T> {
   readonly path: string;
   /** @throws if the body is not that of the route */
   parse(body: string): Tagged<T>;
-  /** For etcd and custom stores, which do not have the route. */
+  /** For etcd, which does not have the route. */
   readKeys(signal: AbortSignal): Promise<Tagged<T>>;
 }
 

@@ -16,7 +16,6 @@ import { withPublicationLimit } from "../../core/recipes/config/limits.ts";
 import { type Duration, optionalMs } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
@@ -35,7 +34,7 @@ export async function publishConfig(
   refuseUnknown("publishConfig", options, ["signal", "idempotencyKey", "check"]);
   for (const change of given) refuseUnknown("a change of publishConfig", change, ["key", "value", "ifRevision"]);
   const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
-  return runOperation("publishConfig", local.publishConfig, [context, namespace, changes, options], async (store) => {
+  return runOperation("publishConfig", [context, namespace, changes, options], async (store) => {
     const { check, signal } = options;
     if (check !== undefined)
       await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
@@ -77,7 +76,7 @@ export function rollBackConfig(
   options: RollBackOptions = {},
 ): Promise<{ revision: number; changed: readonly string[] }> {
   refuseUnknown("rollBackConfig", options, ["signal", "idempotencyKey", "check", "ifRevisions"]);
-  return runOperation("rollBackConfig", local.rollBackConfig, [context, namespace, to, options], async (store) => {
+  return runOperation("rollBackConfig", [context, namespace, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
       const old = await readPastConfig(context, namespace, { revision: to, signal });
@@ -106,7 +105,7 @@ export async function acknowledgeConfig(
   refuseUnknown("acknowledgeConfig", options, ["signal", "ttl"]);
   optionalMs(options.ttl, "ttl");
   const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
-  return runOperation("acknowledgeConfig", local.acknowledgeConfig, [context, namespace, consumer, revision, options], (store) =>
+  return runOperation("acknowledgeConfig", [context, namespace, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, alwaysRetried(context.host)), options.signal),
   );
 }

@@ -5,7 +5,6 @@ import { checkCount } from "../../core/recipes/counters/limit.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
-import * as local from "../operations/recipes-here.ts";
 import { SharedRequests } from "../operations/shared-requests.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
@@ -20,7 +19,7 @@ import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
   refuseUnknown("counter.add", options, ["min", "max", "shards", "idempotencyKey", "signal"]);
-  return runOperation("addToCounter", local.addToCounter, [context, name, n, options], async (store) => {
+  return runOperation("addToCounter", [context, name, n, options], async (store) => {
     const { min, max, shards, idempotencyKey, signal } = options;
     const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
     const call = callOf<{ value: number | string } & AsOf>("POST", `/v1/counters/${segmentOf(name)}`, "value", message, {
@@ -39,9 +38,7 @@ export function addToCounter(context: RecipeContext, name: string, n: bigint, op
  */
 export async function setCounter(context: RecipeContext, name: string, value: bigint, ifRevision?: number): Promise<Count> {
   refuseOptions("counter.set", ifRevision, arguments[4]);
-  return runOperation("setCounter", local.setCounter, [context, name, value, ifRevision], () =>
-    setCounterBy(putOnce, context, name, value, ifRevision),
-  );
+  return runOperation("setCounter", [context, name, value, ifRevision], () => setCounterBy(putOnce, context, name, value, ifRevision));
 }
 
 /** Numbers that no other client gets. They increase for the client that reserves them; after a crash, some are skipped. */

@@ -3,7 +3,6 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import { rateOf } from "../../core/recipes/counters/gcra.ts";
 import type { LimitState, LimitStateOptions } from "../../core/recipes/counters/limit-subject.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import * as local from "../operations/recipes-here.ts";
 import { sendDelete } from "../operations/deletion.ts";
 import { runOperation } from "../operations/operation.ts";
 import { sendRead } from "../wire/calls.ts";
@@ -15,7 +14,7 @@ import { withUnit } from "../../core/recipes/durations.ts";
 export function limitState(context: RecipeContext, name: string, subject: string, options: LimitStateOptions = {}): Promise<LimitState> {
   refuseUnknown("limiter.state", options, ["rule", "signal", "serializable", "minRevision"]);
   refuseUnknownInRule(options.rule);
-  return runOperation("limitState", local.limitState, [context, name, subject, options], (store) => {
+  return runOperation("limitState", [context, name, subject, options], (store) => {
     const rate = options.rule && rateOf(options.rule);
     const query = rate && { limit: rate.limit, per: withUnit(rate.perMs), burst: rate.burst };
     return sendRead<LimitState>(store, subjectPath(name, subject), "remaining", options, query);
@@ -27,7 +26,7 @@ export function limitState(context: RecipeContext, name: string, subject: string
  */
 export function resetSubject(context: RecipeContext, name: string, subject: string, options: CallOptions = {}): Promise<void> {
   refuseUnknown("limiter.reset", options, ["signal"]);
-  return runOperation("resetLimit", local.resetLimit, [context, name, subject, options], (store) =>
+  return runOperation("resetLimit", [context, name, subject, options], (store) =>
     sendDelete(context, store, subjectPath(name, subject), options),
   );
 }

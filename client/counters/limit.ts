@@ -7,7 +7,6 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import { responseTimer } from "../../core/recipes/response-timer.ts";
 import { errUnanswered } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
@@ -29,7 +28,7 @@ const LAST_ATTEMPT_MS = 1_000;
 export function takeFromLimit(context: RecipeContext, name: string, subject: string, options: TakeOptions = {}): Promise<Taken> {
   refuseUnknown("takeFromLimit", options, ["n", "reserve", "rule", "idempotencyKey", "signal", "until", "shouldRetry"]);
   refuseUnknownInRule(options.rule);
-  return runOperation("takeFromLimit", local.takeFromLimit, [context, name, subject, options], async (store) => {
+  return runOperation("takeFromLimit", [context, name, subject, options], async (store) => {
     const { n = 1, reserve = n, rule, idempotencyKey, signal, until = Infinity } = options;
     checkCount(n, "n");
     checkCount(reserve, "reserve");

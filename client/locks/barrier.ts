@@ -13,7 +13,6 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import { isUnknown, withRetries } from "../../core/recipes/retry.ts";
 import { Session, leaseFor } from "../../core/recipes/session/session.ts";
 import { type Cancel, undoUnrenewed } from "../../core/recipes/session/undo.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, withWaitTimeout } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { deadlineOf, poll, pollOnce } from "../operations/polls.ts";
@@ -76,7 +75,7 @@ export function waitAtBarrier(context: RecipeContext, name: string, options: Bar
 }
 
 function waitAt(context: RecipeContext, name: string, options: BarrierWait): Promise<void> {
-  return runOperation("waitAtBarrier", local.waitAtBarrier, [context, name, options], async (store) => {
+  return runOperation("waitAtBarrier", [context, name, options], async (store) => {
     let { closed } = options;
     const wait = { untilMs: deadlineOf(context, options.wait), signal: options.signal };
     const request = async (waitMs: number): Promise<BarrierMessage | undefined> => {

@@ -9,7 +9,6 @@ import { isUnavailable } from "../../core/recipes/retry.ts";
 import type { LeaveOptions, AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
@@ -36,9 +35,7 @@ export async function campaign(context: RecipeContext, name: string, value: Byte
   checkAcquireOptions("election.campaign", options, ["wait"]);
   return acquireSeparately(context, "elections", name, options, (own) =>
     withWaitTimeout(context, own, (given) =>
-      runOperation("campaign", local.campaign, [context, name, value, given], (store) =>
-        acquireOrLeave(context, store, resourceOf(name, value), given),
-      ),
+      runOperation("campaign", [context, name, value, given], (store) => acquireOrLeave(context, store, resourceOf(name, value), given)),
     ),
   );
 }
@@ -54,7 +51,7 @@ export async function queueForElection(
   options: AcquireOptions = {},
 ): Promise<Leadership | Candidature> {
   checkAcquireOptions("election.join", options, ["wait"]);
-  return runOperation("queueForElection", local.queueForElection, [context, name, value, options], (store) =>
+  return runOperation("queueForElection", [context, name, value, options], (store) =>
     acquireOrQueue(context, store, resourceOf(name, value), options),
   );
 }
@@ -67,7 +64,7 @@ export function resumeCampaign(
   options: WaitOptions = {},
 ): Promise<Leadership | Candidature> {
   refuseUnknown("election.resume", options, ["wait", "signal"]);
-  return runOperation("resumeCampaign", local.resumeCampaign, [context, name, lease, options], (store) =>
+  return runOperation("resumeCampaign", [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, resourceOf(name), lease, options),
   );
 }
@@ -75,7 +72,7 @@ export function resumeCampaign(
 /** Resigns or stops campaigning, given only the lease. Idempotent. */
 export async function releaseCandidature(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
   refuseUnknown("releaseCandidature", options, ["keepsLease"]);
-  return runOperation("releaseCandidature", local.releaseCandidature, [context, name, lease, options], (store) =>
+  return runOperation("releaseCandidature", [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }
@@ -87,7 +84,7 @@ export async function releaseCandidature(context: RecipeContext, name: string, l
  */
 export async function transferElection(context: RecipeContext, name: string, to: LeaseId): Promise<void> {
   refuseOptions("transferElection", arguments[3]);
-  return runOperation("transferElection", local.transferElection, [context, name, to], (store) =>
+  return runOperation("transferElection", [context, name, to], (store) =>
     store.call(callOf("POST", pathWith(`${resourceOf(name).at}/transfer`, { to }), undefined, undefined, alwaysRetried(context.host))),
   );
 }

@@ -4,7 +4,6 @@ import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.
 import type { FenceCheck } from "../../core/recipes/locks/fence.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { jsonNumber, withJson } from "../../core/recipes/with-json.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
@@ -13,7 +12,7 @@ import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 /** Checks a fencing token against the highest one, and records it. Safe to repeat. @throws QuorateError `badField` */
 export async function checkFence(context: RecipeContext, name: string, fence: bigint, options: CallOptions = {}): Promise<FenceCheck> {
   refuseUnknown("fence", options, ["signal"]);
-  return runOperation("checkFence", local.checkFence, [context, name, fence, options], async (store) => {
+  return runOperation("checkFence", [context, name, fence, options], async (store) => {
     let highest = fence;
     try {
       await store.call(

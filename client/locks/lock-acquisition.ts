@@ -6,7 +6,6 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { Hold } from "../../core/recipes/session/hold.ts";
 import { lastSeen, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
-import * as local from "../operations/recipes-here.ts";
 import { unless } from "../wire/calls.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import { type Resource, acquireOrLeave } from "./acquisition.ts";
@@ -56,7 +55,7 @@ export const requestAndWait: LockRequest = (context, name, options, reader) =>
   withWaitTimeout(context, options, (timed) => {
     const onServer = (store: OperationStore): Promise<Hold> =>
       acquireOrLeave(context, reader?.wrap(store) ?? store, lockResource(name, options), timed);
-    return runOperation("acquireLock", local.acquireLock, [context, name, timed], onServer);
+    return runOperation("acquireLock", [context, name, timed], onServer);
   });
 
 /** Gets the lock only if it is free and has no waiters. */
@@ -65,7 +64,7 @@ export const requestIfFree: LockRequest = (context, name, options, reader) => {
     const granted = acquireOrLeave(context, reader?.wrap(store) ?? store, lockResource(name, options), { ...options, wait: 0 });
     return unless("held", granted, null);
   };
-  return runOperation("tryLock", local.tryLock, [context, name, options], onServer);
+  return runOperation("tryLock", [context, name, options], onServer);
 };
 
 /** Gives up the hold of a call that fails. @param seenBefore the newest revision that the client knew before the call */

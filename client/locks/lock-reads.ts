@@ -1,4 +1,4 @@
-/** Reads keys together with the grant of a lock, or after it with etcd, custom stores and long lists of keys. */
+/** Reads keys together with the grant of a lock, or after it with etcd and with long lists of keys. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { decodeText } from "../../core/values/text.ts";

@@ -8,7 +8,6 @@ import { randomLease } from "../../core/recipes/session/session.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { operationStore, runOperation } from "../operations/operation.ts";
-import * as local from "../operations/recipes-here.ts";
 import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 import { acquireSeparately } from "../session/shared-session.ts";
 import { callOf, parseResponse, pathWith } from "../wire/calls.ts";
@@ -74,9 +73,7 @@ export async function queueForLock(context: RecipeContext, name: string, options
   checkAcquireOptions("queueForLock", options, ["wait", "owner"]);
   return acquireSeparately(context, "locks", name, options, (own) => {
     refuseNested(context, name, own);
-    return runOperation("queueForLock", local.queueForLock, [context, name, own], (store) =>
-      acquireOrQueue(context, store, lockResource(name, own), own),
-    );
+    return runOperation("queueForLock", [context, name, own], (store) => acquireOrQueue(context, store, lockResource(name, own), own));
   });
 }
 
@@ -91,7 +88,7 @@ export async function resumeLock(
   options: WaitOptions = {},
 ): Promise<Hold | LockTicket> {
   refuseUnknown("resumeLock", options, ["wait", "signal"]);
-  return runOperation("resumeLock", local.resumeLock, [context, name, lease, options], (store) =>
+  return runOperation("resumeLock", [context, name, lease, options], (store) =>
     resumeAcquisition(context, store, lockResource(name), lease, options),
   );
 }
@@ -99,7 +96,7 @@ export async function resumeLock(
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export async function releaseLock(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
   refuseUnknown("releaseLock", options, ["keepsLease"]);
-  return runOperation("releaseLock", local.releaseLock, [context, name, lease, options], (store) =>
+  return runOperation("releaseLock", [context, name, lease, options], (store) =>
     releaseByLease(context, store, lockResource(name), lease, options),
   );
 }

@@ -9,7 +9,6 @@ import { Session, checkLease, leaseFor, revokeLater } from "../../core/recipes/s
 import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import type { AcquireOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore, withWaitTimeout } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
 import { type CancellableRequest, cancellableRequest } from "../operations/cancel-request.ts";
@@ -74,7 +73,7 @@ export async function enterRendezvous(
 ): Promise<Rendezvous> {
   checkAcquireOptions("rendezvous.enter", options, ["wait"]);
   const met = await withWaitTimeout(context, options, (given) =>
-    runOperation("enterRendezvous", local.enterRendezvous, [context, name, parties, given], async (store) => {
+    runOperation("enterRendezvous", [context, name, parties, given], async (store) => {
       const found = await rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, true));
       if (!isMet(found)) throw errIncomplete(name);
       return found;
@@ -92,7 +91,7 @@ export async function queueForRendezvous(
 ): Promise<Rendezvous | RendezvousTicket> {
   checkAcquireOptions("rendezvous.join", options, ["wait"]);
   const found = await withWaitTimeout(context, options, (given) =>
-    runOperation("queueForRendezvous", local.queueForRendezvous, [context, name, parties, given], (store) =>
+    runOperation("queueForRendezvous", [context, name, parties, given], (store) =>
       rejoining(context, given, (untilMs) => enter(context, store, name, parties, { ...given, untilMs }, false)),
     ),
   );
@@ -184,7 +183,7 @@ function leaveRound(
 ): Promise<void> {
   refuseUnknown("rendezvous.leave", options, ["wait", "signal"]);
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
-    runOperation("leaveRendezvous", local.leaveRendezvous, [context, name, { generation, lease }, { wait, signal }], async (store) => {
+    runOperation("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, { untilMs: deadlineOf(context, wait), signal }, (waitMs) => {
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
         // While other parties remain, the response lists them.

@@ -7,7 +7,6 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import { ReadHold, type RwMode, type RwOptions, type RwTicket, WriteHold } from "../../core/recipes/locks/rwlock.ts";
 import { type LeaveOptions, type WaitOptions, entryGone } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { takeOver } from "../session/hold.ts";
@@ -52,7 +51,7 @@ async function acquireInMode<T extends ReadHold | WriteHold | RwTicket>(
 
 /** Downgrades a writer's entry to a reader's. @throws QuorateError `sessionLost` */
 function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQueueEntry> {
-  return runOperation("toReader", local.toReader, [context, entry], async (store) => {
+  return runOperation("toReader", [context, entry], async (store) => {
     const { session, key, created, ownSession } = entry;
     session.check();
     const path = `/v1/rwlocks/${key.split("/")[3]}/${session.id}/downgrade`;
@@ -81,9 +80,7 @@ export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal
 export function acquireRead(context: RecipeContext, name: string, options: RwOptions = {}): Promise<ReadHold> {
   return acquireInMode(context, name, "read", options, (own) =>
     withWaitTimeout(context, own, (given) =>
-      runOperation("acquireRead", local.acquireRead, [context, name, given], (store) =>
-        acquireOrLeave(context, store, resourceOf(name, "read", own), given),
-      ),
+      runOperation("acquireRead", [context, name, given], (store) => acquireOrLeave(context, store, resourceOf(name, "read", own), given)),
     ),
   );
 }
@@ -94,7 +91,6 @@ export function acquireWrite(context: RecipeContext, name: string, options: RwOp
     withWaitTimeout(context, own, (given) =>
       runOperation(
         "acquireWrite",
-        local.acquireWrite,
         [context, name, given],
         (store) => acquireOrLeave(context, store, resourceOf(name, "write", own), given) as Promise<WriteHold>,
       ),
@@ -110,7 +106,7 @@ export function queueForRw(
   options: RwOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
   return acquireInMode(context, name, mode, options, (own) =>
-    runOperation("queueForRw", local.queueForRw, [context, name, mode, own], (store) =>
+    runOperation("queueForRw", [context, name, mode, own], (store) =>
       acquireOrQueue<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name, mode, own), own),
     ),
   );
@@ -127,7 +123,7 @@ export async function resumeRw(
   options: WaitOptions = {},
 ): Promise<ReadHold | WriteHold | RwTicket> {
   refuseUnknown("rwlock.resume", options, ["wait", "signal"]);
-  return runOperation("resumeRw", local.resumeRw, [context, name, lease, options], (store) =>
+  return runOperation("resumeRw", [context, name, lease, options], (store) =>
     resumeAcquisition<ReadHold | WriteHold, RwTicket>(context, store, resourceOf(name), lease, options),
   );
 }
@@ -135,7 +131,7 @@ export async function resumeRw(
 /** Releases a lock or leaves its wait queue, given only the lease. Idempotent. */
 export async function releaseRw(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
   refuseUnknown("releaseRw", options, ["keepsLease"]);
-  return runOperation("releaseRw", local.releaseRw, [context, name, lease, options], (store) =>
+  return runOperation("releaseRw", [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }
@@ -145,7 +141,5 @@ export async function releaseRw(context: RecipeContext, name: string, lease: Lea
  */
 export async function downgradeRw(context: RecipeContext, name: string, lease: LeaseId): Promise<ReadHold> {
   refuseOptions("downgradeRw", arguments[3]);
-  return runOperation("downgradeRw", local.downgradeRw, [context, name, lease], (store) =>
-    changeHold(context, store, resourceOf(name), lease, "downgrade"),
-  );
+  return runOperation("downgradeRw", [context, name, lease], (store) => changeHold(context, store, resourceOf(name), lease, "downgrade"));
 }

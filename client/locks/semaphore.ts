@@ -6,7 +6,6 @@ import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
 import type { SemaphoreOptions, SemaphoreTicket } from "../../core/recipes/locks/semaphore.ts";
 import type { LeaveOptions, WaitOptions } from "../../core/recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../core/store/command.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, withWaitTimeout } from "../operations/operation.ts";
 import { unless } from "../wire/calls.ts";
 import { type Resource, acquireOrQueue, releaseByLease, resumeAcquisition, acquireOrLeave } from "./acquisition.ts";
@@ -33,9 +32,7 @@ export async function acquirePermits(context: RecipeContext, name: string, optio
   checkAcquireOptions("acquirePermits", options, ["wait", "owner", "permits", "limit"]);
   return acquireSeparately(context, "sem", name, options, (own) =>
     withWaitTimeout(context, own, (given) =>
-      runOperation("acquirePermits", local.acquirePermits, [context, name, given], (store) =>
-        acquireOrLeave(context, store, resourceOf(name, own), given),
-      ),
+      runOperation("acquirePermits", [context, name, given], (store) => acquireOrLeave(context, store, resourceOf(name, own), given)),
     ),
   );
 }
@@ -44,7 +41,7 @@ export async function acquirePermits(context: RecipeContext, name: string, optio
 export async function tryPermits(context: RecipeContext, name: string, options: SemaphoreOptions = {}): Promise<Hold | null> {
   checkAcquireOptions("tryPermits", options, ["owner", "permits", "limit"]);
   return acquireSeparately(context, "sem", name, options, (own) =>
-    runOperation("tryPermits", local.tryPermits, [context, name, own], (store) =>
+    runOperation("tryPermits", [context, name, own], (store) =>
       unless("held", acquireOrLeave(context, store, resourceOf(name, own), { ...own, wait: 0 }), null),
     ),
   );
@@ -58,7 +55,7 @@ export async function queueForPermits(
 ): Promise<Hold | SemaphoreTicket> {
   checkAcquireOptions("queueForPermits", options, ["wait", "owner", "permits", "limit"]);
   return acquireSeparately(context, "sem", name, options, (own) =>
-    runOperation("queueForPermits", local.queueForPermits, [context, name, own], (store) =>
+    runOperation("queueForPermits", [context, name, own], (store) =>
       acquireOrQueue<Hold, SemaphoreTicket>(context, store, resourceOf(name, own), own),
     ),
   );
@@ -75,7 +72,7 @@ export async function resumePermits(
   options: WaitOptions = {},
 ): Promise<Hold | SemaphoreTicket> {
   refuseUnknown("semaphore.resume", options, ["wait", "signal"]);
-  return runOperation("resumePermits", local.resumePermits, [context, name, lease, options], (store) =>
+  return runOperation("resumePermits", [context, name, lease, options], (store) =>
     resumeAcquisition<Hold, SemaphoreTicket>(context, store, resourceOf(name), lease, options),
   );
 }
@@ -83,7 +80,7 @@ export async function resumePermits(
 /** Releases permits or leaves the wait queue, given only the lease. Idempotent. */
 export async function releasePermits(context: RecipeContext, name: string, lease: LeaseId, options: LeaveOptions = {}): Promise<void> {
   refuseUnknown("releasePermits", options, ["keepsLease"]);
-  return runOperation("releasePermits", local.releasePermits, [context, name, lease, options], (store) =>
+  return runOperation("releasePermits", [context, name, lease, options], (store) =>
     releaseByLease(context, store, resourceOf(name), lease, options),
   );
 }

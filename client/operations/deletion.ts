@@ -2,7 +2,6 @@
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { DeleteSemaphoreOptions } from "../../core/recipes/deletion.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import * as local from "./recipes-here.ts";
 import type { OperationStore } from "../wire/wire.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { runOperation } from "./operation.ts";
@@ -15,7 +14,7 @@ import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
  */
 export async function deleteQueue(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
   refuseUnknown("queue.delete", options, ["signal"]);
-  return runOperation("deleteQueue", local.deleteQueue, [context, name, options], (store) =>
+  return runOperation("deleteQueue", [context, name, options], (store) =>
     sendDelete(context, store, `/v1/queues/${segmentOf(name)}`, options),
   );
 }
@@ -23,7 +22,7 @@ export async function deleteQueue(context: RecipeContext, name: string, options:
 /** Deletes a topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */
 export async function deleteTopic(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
   refuseUnknown("topic.delete", options, ["signal"]);
-  return runOperation("deleteTopic", local.deleteTopic, [context, name, options], (store) =>
+  return runOperation("deleteTopic", [context, name, options], (store) =>
     sendDelete(context, store, `/v1/topics/${segmentOf(name)}`, options),
   );
 }
@@ -31,7 +30,7 @@ export async function deleteTopic(context: RecipeContext, name: string, options:
 /** Deletes a semaphore with its limit. @throws QuorateError `held` if it has holders or waiting clients, unless `force` is set */
 export async function deleteSemaphore(context: RecipeContext, name: string, options: DeleteSemaphoreOptions = {}): Promise<void> {
   refuseUnknown("semaphore.delete", options, ["force", "signal"]);
-  return runOperation("deleteSemaphore", local.deleteSemaphore, [context, name, options], (store) =>
+  return runOperation("deleteSemaphore", [context, name, options], (store) =>
     sendDelete(context, store, pathWith(`/v1/semaphores/${segmentOf(name)}`, { force: options.force }), options),
   );
 }
@@ -39,7 +38,7 @@ export async function deleteSemaphore(context: RecipeContext, name: string, opti
 /** Deletes the rule of a rate limit, and what all its subjects have taken. */
 export async function deleteLimit(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
   refuseUnknown("limiter.delete", options, ["signal"]);
-  return runOperation("deleteLimit", local.deleteLimit, [context, name, options], (store) =>
+  return runOperation("deleteLimit", [context, name, options], (store) =>
     sendDelete(context, store, `/v1/limits/${segmentOf(name)}/.rule`, options),
   );
 }

@@ -2,7 +2,7 @@
  * Server-side operations: the store runs a whole recipe step, such as waiting for a lock and acquiring it, in one request. This saves the
  * round trips between its reads and writes.
  *
- * etcd and custom stores cannot do this. With them, the same recipes run in the client and take several requests.
+ * etcd cannot do this, so `etcdWire()` brings a table of the same recipes, which then run in the client and take several requests.
  */
 import { errAcquireTimeout, errUnsupported } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
@@ -18,7 +18,7 @@ type ResultOf<Name extends keyof LocalRecipes> = Awaited<ReturnType<LocalRecipes
 
 /** Optional extensions of `Store`. */
 interface StoreExtensions extends Partial<OperationStore> {
-  readonly recipes?: Partial<LocalRecipes> | true | undefined;
+  readonly recipes?: Partial<LocalRecipes> | undefined;
 }
 
 /** Returns the store if it supports server-side operations; undefined if recipes run in the client. */
@@ -27,7 +27,7 @@ export function operationStore({ store }: RecipeContext): OperationStore | undef
   return recipes || !call ? undefined : (store as unknown as OperationStore);
 }
 
-/** Returns the store, for a feature that cannot run in the client. @throws QuorateError `unsupported` for a custom store */
+/** Returns the store, for a feature that cannot run in the client. @throws QuorateError `unsupported` unless it is a store over HTTP */
 export function serverOf({ store }: RecipeContext, feature: string): OperationStore {
   if (!(store as StoreExtensions).call) throw errUnsupported(`${feature} needs a Quorate server`);
   return store as unknown as OperationStore;
@@ -35,24 +35,19 @@ export function serverOf({ store }: RecipeContext, feature: string): OperationSt
 
 /**
  * Runs an operation on the server, or the recipe of this name in the client.
- * @param local the recipe, for stores that do not bring their own. The caller passes it so that bundlers can drop the others.
  * @param args the arguments of the recipe @param request sends the operation to the server
  * @throws QuorateError `unsupported` if neither is possible
  */
 export async function runOperation<Name extends keyof LocalRecipes>(
   name: Name,
-  local: LocalRecipes[NoInfer<Name>],
   args: Parameters<LocalRecipes[Name]>,
   request: (store: OperationStore) => Promise<ResultOf<Name>>,
 ): Promise<ResultOf<Name>> {
-  const store = args[0].store as StoreExtensions;
-  // `etcdWire()` omits the recipes that need `append`, which etcd lacks. These are sent as server-side operations, which Quorate runs and
-  // etcd rejects. Only custom stores have neither `recipes` nor `call`.
-  const { recipes = !store.call } = store;
-  const recipe: unknown = recipes === true ? local : recipes && recipes[name];
+  const [context] = args;
+  const recipe: unknown = (context.store as StoreExtensions).recipes?.[name];
   if (recipe) return (recipe as (...all: typeof args) => Promise<ResultOf<Name>>)(...args);
-  if (!store.call) throw errUnsupported(`the store has no ${name}`);
-  return request(store as OperationStore);
+  // `etcdWire()` omits the recipes that need `append`, which etcd lacks. So these are sent too: Quorate runs them, and etcd rejects them.
+  return request(serverOf(context, name));
 }
 
 /** Grace period for the response after a wait times out. */

@@ -1,11 +1,13 @@
-/** All recipes that can run in the client, for stores without server-side operations: see operations/operation.ts. */
+/**
+ * The recipe behind each server-side operation. The client imports only their types, so that no bundle has their code. Tests of recipes
+ * run them all in the client: see test/helpers/recipe-lab.ts.
+ */
 export * from "./recipes-for-etcd.ts";
 export { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "../../core/recipes/locks/semaphore.ts";
 export { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, toReader } from "../../core/recipes/locks/rwlock.ts";
 export { publish } from "../../core/recipes/queues/topic.ts";
 export { enqueue } from "../../core/recipes/queues/queue.ts";
-// These names are the keys of `Wire.recipes`, which custom wires may use.
-export { takeMessages, waitForMessages as untilWorthIt } from "../../core/recipes/queues/queue-take.ts";
+export { takeMessages, waitForMessages } from "../../core/recipes/queues/queue-take.ts";
 export { acknowledge, extendMessage, rejectMessage } from "../../core/recipes/queues/queue-flight.ts";
 export { purgeDead, queueState, redriveDead } from "../../core/recipes/queues/queue-state.ts";
 export { readGate, removeGate, setGate } from "../../core/recipes/queues/queue-gate.ts";

@@ -233,7 +233,7 @@ export async function sendCommand(context: RecipeContext, method: string, path: 
   return pushServer(context).call(callOf<void>(method, path, undefined, undefined, alwaysRetried(context.host)), signal);
 }
 
-/** Returns the store, for operations that cannot run in the client. @throws QuorateError `unsupported` for a custom store */
+/** Returns the store, for operations that cannot run in the client. @throws QuorateError `unsupported` */
 export function pushServer(context: RecipeContext): OperationStore {
   return serverOf(context, "push delivery");
 }

@@ -4,7 +4,6 @@ import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { parseResponse, requireField, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
@@ -21,7 +20,7 @@ interface StateMessage extends QueueState {
 /** Counts the messages in each state. */
 export async function queueState(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<QueueState> {
   refuseUnknown("queue.state", options, ["signal", "serializable", "minRevision"]);
-  return runOperation("queueState", local.queueState, [context, name, options], async (store) => {
+  return runOperation("queueState", [context, name, options], async (store) => {
     const { oldestAgeMs: _, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
     return requireField(state, "oldestAtMs");
   });
@@ -30,7 +29,7 @@ export async function queueState(context: RecipeContext, name: string, options: 
 /** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
 export async function redriveDead(context: RecipeContext, name: string, options: RedriveOptions = {}): Promise<number> {
   refuseUnknown("redriveDead", options, ["id", "asOf", "signal"]);
-  return runOperation("redriveDead", local.redriveDead, [context, name, options], async (store) => {
+  return runOperation("redriveDead", [context, name, options], async (store) => {
     const { id, signal } = options;
     const dead = `${queuePath(name)}/dead`;
     if (id !== undefined) {
@@ -67,7 +66,7 @@ function oneIn(body: string): number {
 /** Deletes the dead messages. @returns their number */
 export async function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
   refuseUnknown("purgeDead", options, ["signal"]);
-  return runOperation("purgeDead", local.purgeDead, [context, name, options], async (store) => {
+  return runOperation("purgeDead", [context, name, options], async (store) => {
     const call = callOf<Counted>("DELETE", `${queuePath(name)}/dead`, "count", undefined, alwaysRetried(context.host));
     return (await store.call(call, options.signal)).count;
   });
@@ -86,7 +85,7 @@ export async function setGate(context: RecipeContext, name: string, gate: Gate):
     "open",
     ...(GATE_FIELDS[gate.kind] ?? []),
   ]);
-  return runOperation("setGate", local.setGate, [context, name, gate], async (store) => {
+  return runOperation("setGate", [context, name, gate], async (store) => {
     const { kind, open, mode } = gate;
     // The store rejects fields of other kinds, which a gate copied from another one can have.
     const fields = {
@@ -101,7 +100,7 @@ export async function setGate(context: RecipeContext, name: string, gate: Gate):
 /** Reads the condition of a queue; null if there is none. One that is met is opened first. */
 export async function readGate(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Gate | null> {
   refuseUnknown("condition.get", options, ["signal", "serializable", "minRevision"]);
-  return runOperation("readGate", local.readGate, [context, name, options], (store) =>
+  return runOperation("readGate", [context, name, options], (store) =>
     unless("keyAbsent", sendRead<Gate>(store, conditionPath(name), "kind", options), null),
   );
 }
@@ -109,7 +108,7 @@ export async function readGate(context: RecipeContext, name: string, options: Re
 /** Removes the condition of a queue. */
 export async function removeGate(context: RecipeContext, name: string): Promise<void> {
   refuseOptions("removeGate", arguments[2]);
-  return runOperation("removeGate", local.removeGate, [context, name], (store) =>
+  return runOperation("removeGate", [context, name], (store) =>
     store.call(callOf("DELETE", conditionPath(name), undefined, undefined, alwaysRetried(context.host))),
   );
 }

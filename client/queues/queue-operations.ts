@@ -4,12 +4,11 @@ import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { EnqueueOptions } from "../../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../../core/recipes/queues/queue-flight.ts";
-import type { Message, TakeMessagesOptions, TakenMessages } from "../../core/recipes/queues/queue-take.ts";
+import { type Message, type TakeMessagesOptions, type TakenMessages, waitForMessages } from "../../core/recipes/queues/queue-take.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { within } from "../../core/recipes/scope.ts";
 import { type BytesMessage, bytesOf } from "../wire/v1-messages.ts";
 import type { Call } from "../wire/wire.ts";
-import * as local from "../operations/recipes-here.ts";
 import { resumedCall } from "../transport/resumed-call.ts";
 import { runOperation } from "../operations/operation.ts";
 import { parseResponse, callOf, pathWith } from "../wire/calls.ts";
@@ -49,7 +48,7 @@ export async function enqueue(
   refuseUnknown("enqueue", options, ["delayMs", "atMs", "priority", "group", "itemName", "idempotencyKey", "signal"]);
   const { delayMs: delay, atMs, priority, group, itemName: item, idempotencyKey, signal } = options;
   const encoded = bodies.map(asBytes);
-  return runOperation("enqueue", local.enqueue, [context, name, encoded, options], async (store) => {
+  return runOperation("enqueue", [context, name, encoded, options], async (store) => {
     const at = atMs === undefined ? undefined : new Date(atMs).toISOString();
     const path = pathWith(`${queuePath(name)}/batch`, { delay: withUnit(delay), at, priority, group, item });
     return sendMessages(store, context.host, { queue: name, path, bodies: encoded, idempotencyKey, itemName: item, signal });
@@ -75,9 +74,7 @@ function messageOf({ body, group, receipt, ...rest }: MessageMessage): Message {
  */
 export async function takeMessages(context: RecipeContext, name: string, options: TakeMessagesOptions = {}): Promise<TakenMessages> {
   refuseUnknown("takeMessages", options, ["max", "visibilityMs", "consumer", "pop", "acknowledge", "signal"]);
-  return runOperation("takeMessages", local.takeMessages, [context, name, options], (store) =>
-    store.call(takeCall(context, name, options, 0), options.signal),
-  );
+  return runOperation("takeMessages", [context, name, options], (store) => store.call(takeCall(context, name, options, 0), options.signal));
 }
 
 /** Messages, and the earliest time at which they may have been claimed, on the host's monotonic clock. */
@@ -123,7 +120,6 @@ async function takeOnce(
   const sentMs = host.monotonicMs();
   const taken: TakenMessages & Partial<Taking> = await runOperation(
     "takeMessages",
-    local.takeMessages,
     [context, name, { ...options, signal: grace ?? options.signal }],
     (store) => {
       const call = takeCall(context, name, options, waitMs);
@@ -152,12 +148,13 @@ function whileEmpty(
 ): Promise<void> {
   const { host } = context;
   const waitMs = until === Infinity ? undefined : Math.max(0, Math.round(until - host.monotonicMs()));
-  const waitForMessages = (over: AbortSignal): Promise<void> => {
-    const args = [context, name, taken, over] satisfies Parameters<typeof local.untilWorthIt>;
-    const watch = async (): Promise<void> => (hibernates(context) === true ? local.untilWorthIt(...args) : undefined);
-    return withRetries(context, () => runOperation("untilWorthIt", local.untilWorthIt, args, watch), { signal: over, until });
+  const wait = (over: AbortSignal): Promise<void> => {
+    const args = [context, name, taken, over] satisfies Parameters<typeof waitForMessages>;
+    // A long poll would keep a Durable Object awake, and a watch does not. Other servers wait in the next request.
+    const watch = async (): Promise<void> => (hibernates(context) === true ? waitForMessages(...args) : undefined);
+    return withRetries(context, () => runOperation("waitForMessages", args, watch), { signal: over, until });
   };
-  return within(host, [signal], waitMs, waitForMessages, () => {});
+  return within(host, [signal], waitMs, wait, () => {});
 }
 
 type Taking = TakenMessages & { readonly afterMs: number };
@@ -200,7 +197,7 @@ function takeCall(
  */
 export async function acknowledge(context: RecipeContext, name: string, receipt: string, options: CallOptions = {}): Promise<AsOf> {
   refuseUnknown("acknowledge", options, ["signal"]);
-  return runOperation("acknowledge", local.acknowledge, [context, name, receipt, options], (store) =>
+  return runOperation("acknowledge", [context, name, receipt, options], (store) =>
     sendAcknowledgement(store, `${queuePath(name)}/ack`, receipt, options.signal),
   );
 }
@@ -217,7 +214,7 @@ export async function extendMessage(
   options: CallOptions = {},
 ): Promise<string> {
   refuseUnknown("extendMessage", options, ["signal"]);
-  return runOperation("extendMessage", local.extendMessage, [context, name, receipt, visibilityMs, options], async (store) => {
+  return runOperation("extendMessage", [context, name, receipt, visibilityMs, options], async (store) => {
     const call = callOf<{ receipt: string }>("POST", `${queuePath(name)}/extend`, "receipt", {
       receipt,
       visibility: withUnit(visibilityMs),
@@ -230,7 +227,7 @@ export async function extendMessage(
 export async function rejectMessage(context: RecipeContext, name: string, receipt: string, options: RejectOptions = {}): Promise<void> {
   refuseUnknown("rejectMessage", options, ["delayMs", "dead", "reason", "signal"]);
   const { delayMs: delay, dead, reason, signal } = options;
-  return runOperation("rejectMessage", local.rejectMessage, [context, name, receipt, options], (store) =>
+  return runOperation("rejectMessage", [context, name, receipt, options], (store) =>
     store.call(
       callOf("POST", `${queuePath(name)}/nack`, undefined, { receipt, delay: withUnit(delay), dead, reason }, { lane: "release" }),
       signal,

@@ -2,7 +2,6 @@
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
 import { callOf, requireField, unless } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
@@ -47,7 +46,7 @@ export async function putSchedule(
  */
 export async function runSchedule(context: RecipeContext, name: string, options: RunScheduleOptions = {}): Promise<AsOf> {
   refuseUnknown("schedules.run", options, ["idempotencyKey", "signal"]);
-  return runOperation("runSchedule", local.runSchedule, [context, name, options], (store) =>
+  return runOperation("runSchedule", [context, name, options], (store) =>
     store.call(
       callOf("POST", `${schedulePath(name)}/run`, "revision", undefined, retriedIfRecognized(context.host, options.idempotencyKey)),
       options.signal,

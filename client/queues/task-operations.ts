@@ -2,7 +2,6 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import { directTaskBy } from "../../core/recipes/queues/task.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { putOnce } from "../operations/put-once.ts";
@@ -16,7 +15,5 @@ import { refuseOptions } from "../../core/recipes/unknown-options.ts";
 export async function directTask(context: RecipeContext, name: string, spec: Bytes, ifRevision?: number): Promise<AsOf> {
   refuseOptions("task.direct", ifRevision, arguments[4]);
   const bytes = asBytes(spec);
-  return runOperation("directTask", local.directTask, [context, name, bytes, ifRevision], () =>
-    directTaskBy(putOnce, context, name, bytes, ifRevision),
-  );
+  return runOperation("directTask", [context, name, bytes, ifRevision], () => directTaskBy(putOnce, context, name, bytes, ifRevision));
 }

@@ -11,7 +11,6 @@ import {
   readEvents as readByKeys,
 } from "../../core/recipes/queues/topic.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
 import { parseResponse, callOf, minRevisionOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
@@ -25,7 +24,7 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   refuseUnknown("publish", options, ["idempotencyKey", "signal"]);
   const { idempotencyKey, signal } = options;
   const bytes = asBytes(value);
-  return runOperation("publish", local.publish, [context, name, bytes, options], async (store) => {
+  return runOperation("publish", [context, name, bytes, options], async (store) => {
     const more = { ...retriedIfRecognized(context.host, idempotencyKey), body: toUint8Array(bytes) };
     return (
       await store.call(callOf<AsOf>("POST", `/v1/topics/${segmentOf(name)}`, "revision", undefined, { ...more, batchable: true }), signal)

@@ -5,7 +5,6 @@ import type { ReadOptions, RecipeContext } from "../../core/recipes/client-port.
 import { segmentOf } from "../../core/recipes/names.ts";
 import type { PickNodeOptions, PoolNode } from "../../core/recipes/registry/pools.ts";
 import type { Instance, PickInstanceOptions } from "../../core/recipes/registry/services.ts";
-import * as local from "../operations/recipes-here.ts";
 import { runOperation } from "../operations/operation.ts";
 import { sendRead, unless } from "../wire/calls.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -19,7 +18,7 @@ export async function pickNode(context: RecipeContext, pool: string, options: Pi
   const { zone, key } = options;
   checkStrategy(options, key);
   const strategy = strategyOf(options, key); // a server of 0.8 would use `p2c`
-  return runOperation("pickNode", local.pickNode, [context, pool, options], (store) =>
+  return runOperation("pickNode", [context, pool, options], (store) =>
     unless(
       "nothingThere",
       sendRead<PoolNode>(store, `/v1/pools/${segmentOf(pool)}/pick`, "id", options, { strategy, zone, key }),
@@ -42,7 +41,7 @@ export function pickInstance(
   refuseUnknown("services.pick", options, READ_OPTIONS);
   const { key, status, tag, zone } = wanted;
   const read = { ...options, signal: options.signal ?? wanted.signal };
-  return runOperation("pickInstance", local.pickInstance, [context, name, wanted, options], (store) =>
+  return runOperation("pickInstance", [context, name, wanted, options], (store) =>
     unless(
       "nothingThere",
       sendRead<Instance>(store, `/v1/services/${segmentOf(name)}/pick`, "id", read, { key, status, tag, zone }),

@@ -13,7 +13,6 @@ import type { LeaseId } from "../../core/store/command.ts";
 import { writeJson } from "../../core/values/json.ts";
 import { cancellableRequest } from "../operations/cancel-request.ts";
 import { runOperation } from "../operations/operation.ts";
-import * as local from "../operations/recipes-here.ts";
 import { callOf, parseResponse, pathWith } from "../wire/calls.ts";
 
 /** Limits the requests that are cancelled after a long outage. The latest ones are the most likely to be still on their way. */
@@ -65,7 +64,7 @@ export async function putEntry(
   unanswered: UnansweredWrites,
 ): Promise<Registered> {
   writeJson(value); // also refuses it if the client writes the key itself
-  return runOperation("register", local.register, [context, target, value, options], async (store) => {
+  return runOperation("register", [context, target, value, options], async (store) => {
     const { session, former, replaces, signal } = options;
     const own = leaseFor(context, options);
     const { kind, name, id, secret } = target;
@@ -97,7 +96,7 @@ export async function putEntry(
 export function deleteEntry(context: RecipeContext, target: Target, lease: LeaseId): Promise<void> {
   const { kind, name, id } = target;
   const path = pathWith(`/v1/registrations/${lease}`, { kind, name, id });
-  return runOperation("unregister", local.unregister, [context, target, lease], (store) =>
+  return runOperation("unregister", [context, target, lease], (store) =>
     store.call(callOf<void>("DELETE", path, undefined, undefined, CLEAN_UP)),
   );
 }

@@ -5,11 +5,11 @@ import { readOf } from "../../core/recipes/requests.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
 import type { Call, OperationStore, ClientStore } from "../wire/wire.ts";
-import { callMethods } from "./call-methods.ts";
 import { callQueue } from "./call-queue.ts";
 import { healthChecks } from "./health-checks.ts";
+import { leaseMethods } from "./lease-methods.ts";
 import { acrossRequests, isWorker } from "./request-context.ts";
-import { type RequestOptions, type Requests, probeCall, requestsOf } from "./requests.ts";
+import { type RequestOptions, type Requests, requestsOf } from "./requests.ts";
 import { resumedCall } from "./resumed-call.ts";
 import { RetriedCall } from "./retried-call.ts";
 import { ATTEMPT_MS, type RetryOptions, callTimeoutMs } from "./retry-policy.ts";
@@ -42,8 +42,8 @@ export interface HttpStoreOptions extends RequestOptions {
 
 /** A store over HTTP. */
 export interface HttpStore extends ClientStore, OperationStore {
-  /** Recipes to run in the client: see `Wire`. True: all; undefined: none. */
-  readonly recipes: object | true | undefined;
+  /** Recipes to run in the client: see `Wire`. */
+  readonly recipes: object | undefined;
   /** Whether the store sleeps while this client watches, but not during a long poll. undefined: not known before the first response. */
   readonly hibernates: boolean | undefined;
   /** Values that are the same for two clients if they have the same address and clock. */
@@ -62,7 +62,7 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
   known.isHosted ||= hibernates === true;
 
   const store = {
-    recipes: wire.methods ? undefined : (wire.recipes ?? (true as const)),
+    recipes: wire.recipes,
     seen: 0,
     needsShortPolls: (): boolean => endpoints.count === 1 && !known.isHosted && known.hasFailover !== false && !known.sendsHeartbeats,
     recordsRequests: (): boolean => known.isHosted || known.hasFailover === true || known.recognizesRepeats === true,
@@ -82,7 +82,7 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
   };
   const requests = requestsOf(options, tokens, store);
   const sendCall = callSender(options, tokens, requests);
-  const complete: HttpStore = Object.assign(store, callMethods(wire, store), wire.methods?.(store, host));
+  const complete: HttpStore = Object.assign(store, leaseMethods(wire, store), wire.methods(store, host));
   return complete;
 }
 
@@ -94,7 +94,7 @@ function callSender(options: HttpStoreOptions, tokens: TokenSource, { exchange, 
   const timeoutMs = Math.max(callTimeoutMs(attemptMs, endpoints.count), attemptMs * (retry?.attempts || 0));
   const health = endpoints.count > 1 ? healthChecks(host, known, probe) : undefined;
   const sender = { host, known, tokens, retry, health, probe, exchange };
-  const takeSlot = callQueue(host, queueOwner, { url: endpoints.all[0]!.url, attemptMs, probe: (signal) => send(probeCall(wire), signal) });
+  const takeSlot = callQueue(host, queueOwner, { url: endpoints.all[0]!.url, attemptMs, probe: (signal) => send(wire.probe(), signal) });
 
   async function send<T>(call: Call<T>, signal?: AbortSignal): Promise<T> {
     signal?.throwIfAborted();

@@ -5,7 +5,7 @@ import { isOutOfSubrequests, isTransient } from "../../core/recipes/retry.ts";
 import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
 import { callOf } from "../wire/calls.ts";
 import { forgetLostRevision } from "../wire/monotonic-reads.ts";
-import type { Call, HttpRequest, HttpWire, OperationStore } from "../wire/wire.ts";
+import type { Call, HttpRequest, Wire, OperationStore } from "../wire/wire.ts";
 import { EARLY_HEADERS, finalResponse } from "./early-headers.ts";
 import type { Endpoint } from "./endpoints.ts";
 import { foreignError } from "./foreign-error.ts";
@@ -25,7 +25,7 @@ import { withSubrequestLimit } from "./worker-limits.ts";
 export type StoreFetch = (url: string, init: RequestInit) => Promise<StoreResponse>;
 
 export interface RequestOptions {
-  readonly wire: HttpWire;
+  readonly wire: Wire;
   readonly known: KnownStore;
   readonly fetch: StoreFetch;
   /** Whether `fetch` is not the runtime's. Such functions read the body as text or bytes. */
@@ -48,10 +48,6 @@ type Transmit<R> = (endpoint: Endpoint, secret: string, request: HttpRequest, si
  * Matches before the path segments `.` and `..`, which URLs drop even if encoded. A marker byte, which the server ignores, protects them.
  */
 const DOTS = /\/(?=(%2E){1,2}([/?]|$))/g;
-
-/** A read that needs a quorum but no permissions. etcd serves an empty transaction without its leader, but not a lease lookup. */
-export const probeCall = (wire: HttpWire): Call<unknown> =>
-  wire.methods ? callOf<AsOf>("POST", "/v1/txn", "revision", {}) : wire.remaining("1");
 
 /** @param store gets the newest revision of the responses */
 export function requestsOf(options: RequestOptions, tokens: TokenSource, store: Pick<OperationStore, "seen">): Requests {
@@ -132,7 +128,7 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
   };
 
   const probe = async (endpoint: Endpoint, signal: AbortSignal): Promise<void> => {
-    const call = probeCall(wire);
+    const call = wire.probe();
     const sentMs = host.monotonicMs();
     try {
       const response = await send(fetchAlone, endpoint, call, tokens.current(), signal);

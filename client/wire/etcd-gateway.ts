@@ -14,6 +14,10 @@ import {
   errTimeout,
   errUnsupported,
 } from "../../core/errors.ts";
+import type { AsOf } from "../../core/recipes/client-port.ts";
+import type { QueuedCallOptions } from "../../core/recipes/queueing.ts";
+import type { LeaseId, RangeRequest, RangeResult } from "../../core/store/command.ts";
+import { unless } from "./calls.ts";
 import {
   type EventMessage,
   type HeaderMessage,
@@ -30,7 +34,7 @@ import {
   txnResultOf,
 } from "./etcd-messages.ts";
 import { parseProblem } from "./v1.ts";
-import type { Call, StreamStep, Wire } from "./wire.ts";
+import type { Call, OperationStore, StreamStep, TxnOptions, Wire } from "./wire.ts";
 
 /** Errors recognized by their text, as in etcd's own clients. */
 const KNOWN = [
@@ -96,18 +100,8 @@ interface WatchMessage extends EtcdResponse {
 /** The protocol without the recipes, for the console, which would otherwise load all of them with its first page. */
 export function gatewayWire(): Wire {
   return {
-    range: (request, { serializable, minRevision }) =>
-      post("kv/range", { ...rangeMessage(request), serializable }, (answer: RangeMessage) => {
-        const revision = revisionOf(answer.header);
-        // For a serializable read, the member may just be lagging, and the client retries.
-        if (!serializable && revision < minRevision) throw errFutureRevision({ revision: minRevision });
-        return { ...rangeResultOf(answer), revision };
-      }),
-    txn: (request, idempotencyKey) => {
-      if (idempotencyKey !== undefined) throw errUnsupported("etcd has no idempotency keys");
-      const read = (answer: TxnMessage) => ({ ...txnResultOf(answer), revision: revisionOf(answer.header) });
-      return { ...post("kv/txn", txnMessage(request), read), repeatable: readsOnly(request.success) && readsOnly(request.failure) };
-    },
+    methods: methodsOf,
+    probe: () => remainingCall("1"), // etcd serves an empty transaction without its leader, but not a lease lookup
     grant: (ID, TTL): Call<void> => post("lease/grant", { ID, TTL }, () => {}),
     keepAlive: (ID) =>
       post("lease/keepalive", { ID }, ({ TTL }: LeaseMessage) => {
@@ -117,12 +111,7 @@ export function gatewayWire(): Wire {
       }),
     revoke: (ID) => post("lease/revoke", { ID }, () => {}),
     leaseKeys: (ID) => post("lease/timetolive", { ID, keys: true }, ({ keys = [] }: LeaseMessage) => keys.map(fromBase64)),
-    remaining: (ID) =>
-      post("lease/timetolive", { ID }, ({ TTL }: LeaseMessage) => {
-        const seconds = Number(TTL ?? 0);
-        if (seconds < 0) throw errLeaseNotFound({ id: ID });
-        return seconds;
-      }),
+    remaining: remainingCall,
     watch: ({ startRevision, noPut, noDelete, prevKv, ...range }) => ({
       method: "POST",
       path: "/v3/watch",
@@ -147,6 +136,42 @@ export function gatewayWire(): Wire {
       return message?.message === undefined || typeof message.code !== "number" ? undefined : errorIn(message);
     },
   };
+}
+
+function methodsOf(store: OperationStore): ReturnType<Wire["methods"]> {
+  return {
+    range: async (request, { signal, serializable = false, minRevision = 0 } = {}) => {
+      if (serializable) {
+        const wanted = Math.max(minRevision, store.seen);
+        const found = await unless("futureRevision", store.call(rangeCall(request, true, 0), signal), undefined);
+        if (found !== undefined && found.revision >= wanted) return found; // otherwise that member is behind
+      }
+      // A linearizable read includes all that was seen, unless the store has lost it.
+      return store.call(rangeCall(request, false, minRevision), signal);
+    },
+    txn: async (request, { signal, idempotencyKey, lane }: TxnOptions & QueuedCallOptions = {}) => {
+      if (idempotencyKey !== undefined) throw errUnsupported("etcd has no idempotency keys");
+      const read = (answer: TxnMessage) => ({ ...txnResultOf(answer), revision: revisionOf(answer.header) });
+      const repeatable = readsOnly(request.success) && readsOnly(request.failure);
+      return store.call({ ...post("kv/txn", txnMessage(request), read), repeatable, lane }, signal);
+    },
+  };
+}
+
+function rangeCall(request: RangeRequest, serializable: boolean, minRevision: number): Call<RangeResult & AsOf> {
+  return post("kv/range", { ...rangeMessage(request), serializable }, (answer: RangeMessage) => {
+    const revision = revisionOf(answer.header);
+    if (revision < minRevision) throw errFutureRevision({ revision: minRevision });
+    return { ...rangeResultOf(answer), revision };
+  });
+}
+
+function remainingCall(ID: LeaseId): Call<number> {
+  return post("lease/timetolive", { ID }, ({ TTL }: LeaseMessage) => {
+    const seconds = Number(TTL ?? 0);
+    if (seconds < 0) throw errLeaseNotFound({ id: ID });
+    return seconds;
+  });
 }
 
 /** A call that is safe to repeat. */

@@ -14,7 +14,7 @@ import { retriedIfRecognized } from "./request-id.ts";
 import { batched } from "./batcher.ts";
 import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
 import { watchCall } from "./v1-watch.ts";
-import type { Call, HttpWire, OperationStore, TxnOptions } from "./wire.ts";
+import type { Call, Wire, OperationStore, TxnOptions } from "./wire.ts";
 
 /** The codes that can be derived from an HTTP status. Callers distinguish errors by their reason. */
 const CODES: Readonly<Record<number, ErrorCode>> = {
@@ -47,9 +47,10 @@ interface Problem {
 type Done = TxnMessage & AsOf;
 
 /** Creates a wire for the v1 API. `connect` uses it by default. */
-export function v1Wire(): HttpWire {
+export function v1Wire(): Wire {
   return {
     methods: methodsOf,
+    probe: () => callOf<AsOf>("POST", "/v1/txn", "revision", {}),
     grant: (id, ttlSeconds) => ({ ...secondsOf("POST", "/v1/leases", "ttl", { id, ttl: `${ttlSeconds}s` }), batchable: true }),
     keepAlive: (id) => secondsOf("PUT", `/v1/leases/${id}`, "ttl"),
     remaining: (id) => secondsOf("GET", `/v1/leases/${id}`, "remaining"),
@@ -61,7 +62,7 @@ export function v1Wire(): HttpWire {
   };
 }
 
-function methodsOf(store: OperationStore, host: Host): ReturnType<NonNullable<HttpWire["methods"]>> {
+function methodsOf(store: OperationStore, host: Host): ReturnType<Wire["methods"]> {
   const together = batched<TxnResult & AsOf>(async (txns, repeatable, queueing) => {
     const results: ((TxnResult & AsOf) | QuorateError)[] = [];
     let mayBeApplied = false;

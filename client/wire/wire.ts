@@ -6,17 +6,15 @@ import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { QuorateError } from "../../core/errors.ts";
 import type { AsOf, Host, WatchBatch, WatchRequest, CallOptions, Store } from "../../core/recipes/client-port.ts";
 import type { Queueing } from "../../core/recipes/queueing.ts";
-import type { LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
+import type { LeaseId, TxnRequest, TxnResult } from "../../core/store/command.ts";
 
 export interface HttpRequest {
   method: string;
   /** Including the query. */
   path: string;
   headers?: Readonly<Record<string, string>>;
-  /** Text, which is JSON, or a `Uint8Array`. */
-  // `any`, so that programs compile whether they expect a string, as in 0.1, or return bytes.
-  // eslint-disable-next-line typescript/no-explicit-any
-  body?: any;
+  /** Text is JSON. */
+  body?: string | Uint8Array<ArrayBuffer> | undefined;
 }
 
 export interface Call<T> extends HttpRequest, Queueing {
@@ -31,9 +29,7 @@ export interface Call<T> extends HttpRequest, Queueing {
   /** Called when an attempt ends with an unknown outcome. A refusal of a later attempt may then be caused by its effect. */
   onUnknown?: () => void;
   /** @throws QuorateError if the body contains an error; anything else if the body is incomplete because the connection was lost */
-  // `any`, because 0.1 had no headers, and later releases always had them. Programs of both compile.
-  // eslint-disable-next-line typescript/no-explicit-any
-  decode(body: string, headers?: any): T;
+  decode(body: string, headers: Pick<Headers, "get">): T;
 }
 
 /** A parsed line of a stream. `alive` is a heartbeat, which may have the revision of the member that serves the watch. */
@@ -42,29 +38,26 @@ export type StreamStep =
   | ({ kind: "events" } & WatchBatch)
   | { kind: "failed"; error: QuorateError };
 
-export interface StreamCall extends HttpRequest {
+export interface WatchCall extends HttpRequest {
   /** After this much silence, the connection is considered lost. */
   silenceMs: number;
   /** @internal Whether an idle stream is silent too, so that silence is no sign of an outage. */
   lacksHeartbeats?: boolean;
   /** Reads one line of the body. @returns undefined if it only shows that the connection works @throws QuorateError if the watch has failed */
-  read: (line: string) => StreamStep | undefined;
+  read: (line: string) => WatchBatch | StreamStep | undefined;
 }
 
 /** How a watch is delivered: in the body of a response, as messages of a WebSocket, or by long polling. */
 export type WatchForm = "stream" | "socket" | "poll";
 
-/** A protocol: it turns each call into a request, and parses the response. Pass `etcdWire()` or your own to `connect`. */
+/** A protocol, such as the one that `etcdWire()` returns. Its members are internal, and change between releases. */
 export interface Wire {
-  /** Recipes to run in the client. Default: all. */
+  /** The recipes that run in the client, by the name of their operation. Default: none. */
   recipes?: object;
-  /**
-   * With `serializable`, any member may respond from its local data. The result is as of `minRevision` or later if the protocol supports
-   * that; otherwise the client retries.
-   */
-  range(request: RangeRequest, options: { serializable: boolean; minRevision: number }): Call<RangeResult & AsOf>;
-  /** @param idempotencyKey makes the call repeatable, if the wire supports it @throws QuorateError `unsupported` */
-  txn(request: TxnRequest, idempotencyKey?: string): Call<TxnResult & AsOf>;
+  /** Creates the methods that can take more or fewer requests than one. @param store sends the requests */
+  methods(store: OperationStore, host: Host): Pick<ClientStore, "range" | "txn">;
+  /** A read that needs a quorum but no permissions. */
+  probe(): Call<unknown>;
   /** May fail with `leaseExists`. The client then finds out whether it is the same lease. */
   grant(id: LeaseId, ttlSeconds: number): Call<void>;
   keepAlive(id: LeaseId): Call<number>;
@@ -73,7 +66,7 @@ export interface Wire {
   /** Lists the keys of a lease, for recipes that run in the client. See `Store.leaseKeys`. */
   leaseKeys?(id: LeaseId): Call<readonly Bytes[]>;
   /** @param form one of `watchForms` */
-  watch(request: WatchRequest, form: WatchForm): StreamCall;
+  watch(request: WatchRequest, form: WatchForm): WatchCall;
   /** Supported watch transports, best first. Default: only `stream`. */
   watchForms?: readonly WatchForm[];
   /**
@@ -85,11 +78,6 @@ export interface Wire {
   authorization(token: string): string;
   /** Parses an error. @param path of the request @returns undefined if the body is not of this protocol, such as a proxy's */
   errorOf(status: number, body: string, path?: string): QuorateError | undefined;
-}
-
-/** Like `StreamCall`, but a batch of changes needs no `kind`. */
-export interface WatchCall extends Omit<StreamCall, "read"> {
-  readonly read: (line: string) => WatchBatch | StreamStep | undefined;
 }
 
 /** A store that supports server-side operations. */
@@ -119,11 +107,4 @@ export interface TxnOptions extends CallOptions {
 /** `Store`, with additional client-side options. */
 export interface ClientStore extends Store {
   txn(request: TxnRequest, options?: TxnOptions): Promise<TxnResult & AsOf>;
-}
-
-/** The client's internal view of a wire. If its requests do not map one-to-one to `Store`, it implements `methods`. */
-export interface HttpWire extends Omit<Wire, "range" | "txn" | "watch">, Partial<Pick<Wire, "range" | "txn">> {
-  watch(request: WatchRequest, form: WatchForm): WatchCall;
-  /** @param store sends the requests */
-  methods?(store: OperationStore, host: Host): Pick<ClientStore, "range" | "txn">;
 }

@@ -230,7 +230,7 @@ export const CLASS_LIKE: ReadonlySet<string> = new Set(["Election", "Task", "Job
 /** What the recipes are built from. The index lists these briefly, and they have no entry of their own. */
 export const LOW_LEVEL: ReadonlySet<string> = new Set(
   [
-    ["RecipeContext", "Store", "ClientStore", "Host", "Wire", "WatchRequest", "ObjectBinding"],
+    ["RecipeContext", "Store", "ClientStore", "Host", "WatchRequest", "ObjectBinding"],
     ["acquireLockUnder", "campaignUnder", "observeUnder", "Candidate", "ElectionState", "Observation"],
     ["takeMessages", "consumeMessages", "waitForMessages", "acknowledgedBy", "extendMessage", "Delivery"],
     ["Message", "EnqueueOptions", "TakeMessagesOptions", "TakenMessages", "ConsumeOptions", "RejectOptions"],

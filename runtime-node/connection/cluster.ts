@@ -6,7 +6,7 @@
  */
 import { type ProxyVariables, environmentProxy } from "../../adapters/outbound/environment-proxy.ts";
 import type { AgentOptions } from "node:https";
-import { Client, type OpenOptions, openStore } from "../../client/connect.ts";
+import { Client, type ConnectOptions, openStore } from "../../client/connect.ts";
 import { etcdWire } from "../../client/etcd.ts";
 import { platform } from "../../client/host.ts";
 import { type Fetch, type HttpStore, type Token } from "../../client/transport/http-store.ts";
@@ -15,7 +15,7 @@ import { TOKEN_SOURCE } from "../../client/transport/token-source.ts";
 import { isUnknown } from "../../client/outcome.ts";
 import { idempotencyHeader } from "../../client/wire/request-id.ts";
 import { v1Wire } from "../../client/wire/v1.ts";
-import type { Call, HttpWire } from "../../client/wire/wire.ts";
+import type { Call, Wire } from "../../client/wire/wire.ts";
 import { QuorateError, errConnectionLost, errNoLeader, errTimeout, isQuorateError } from "../../core/errors.ts";
 import { printError } from "../visible-text.ts";
 import { PORTS, choosePorts } from "./choose-ports.ts";
@@ -236,7 +236,7 @@ export class Cluster {
   }
 
   /** @param attempts defaults to fewer than in the client library, so that a mistyped address fails quickly */
-  #options(endpoints: readonly string[], wire: HttpWire, attempts = Math.max(3, 2 * endpoints.length)) {
+  #options(endpoints: readonly string[], wire: Wire, attempts = Math.max(3, 2 * endpoints.length)) {
     const { token, login, commandTimeoutMs } = this.settings;
     const whose: Token | undefined = login === undefined ? token : () => this.#logIn(endpoints);
     return {
@@ -269,8 +269,8 @@ function ignoringCertificate(net: NodeFetch): NodeFetch {
 }
 
 /** The JSON gateway refuses a certificate's user in plain text, which would otherwise be taken for the response of a proxy. */
-function withCertificateRefusal(wire: HttpWire): HttpWire {
-  const errorOf: HttpWire["errorOf"] = (status, body, path) =>
+function withCertificateRefusal(wire: Wire): Wire {
+  const errorOf: Wire["errorOf"] = (status, body, path) =>
     status === 400 && body.startsWith("CommonName of client")
       ? new QuorateError("invalidArgument", "userEmpty", "this request needs a login, and a client certificate alone is not enough")
       : wire.errorOf(status, body, path);
@@ -287,7 +287,7 @@ function withLoginMessage(error: unknown): unknown {
 }
 
 /** Opens a store in which the attempt timeout bounds each whole call, including retries. */
-function openBoundedStore(options: OpenOptions & { readonly retry: { readonly attemptMs: number } }): ReturnType<typeof openStore> {
+function openBoundedStore(options: ConnectOptions & { readonly retry: { readonly attemptMs: number } }): ReturnType<typeof openStore> {
   const { store, host } = openStore(options);
   const call = store.call.bind(store);
   // Everything that a store does goes through call().

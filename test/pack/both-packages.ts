@@ -108,16 +108,6 @@ describe("both packages in a new project", () => {
     expect(seen).toBeNull();
   });
 
-  test("quorate-client runs recipes over a custom store", () => {
-    const seen = withTestStore(
-      'import { tryLock } from "quorate-client";',
-      `const { call, recipes, ...custom } = q.store;
-      await tryLock({ host: q.host, store: custom }, "a");
-      return tryLock(q, "a");`,
-    );
-    expect(seen).toBeNull();
-  });
-
   describe("clear() of Keyv 5", () => {
     const imports = 'import { Keyv } from "keyv"; import { keyvStore } from "quorate-client/keyv";';
 

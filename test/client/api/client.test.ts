@@ -17,7 +17,6 @@ import {
 } from "../../../client/client.ts";
 import { openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
-import { ownWire } from "../wire/own-wire.ts";
 import type { WatchStep } from "../../../client/keys/keys.ts";
 import { type Bytes, ascii } from "../../../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../../../core/recipes/requests.ts";
@@ -483,18 +482,9 @@ describe("connect()", () => {
     expect((await q.rwlock("mixed").state()).holders).toEqual([]);
   });
 
-  test("recipes run in the client over a custom wire, whose store may not support them", async () => {
-    const asked = new Set<string>();
-    const record = (url: string, init: RequestInit): Promise<Response> => {
-      asked.add(url.slice(server.url.length).split("/")[1]!);
-      return server.fetch(url, init);
-    };
-    const q = connectAll({ url: server.url, wire: ownWire(), fetch: record });
-    const hold = await q.lock("own wire");
-    expect(await q.tryLock("own wire")).toBeNull();
-    await hold.release();
-    expect(await q.counter("own wire").add(2)).toBe(2n);
-    expect(asked).toEqual(new Set(["v3"]));
+  test("a wire of another protocol is refused", () => {
+    const wire = { range: () => ({}), txn: () => ({}) };
+    expect(() => connect({ url: server.url, wire: wire as never })).toThrow("wire must be the result of etcdWire()");
   });
 
   test.each(["", "<h1>Sign in</h1>"])("a proxy's page is not accepted as an etcd response: %j", async (page) => {

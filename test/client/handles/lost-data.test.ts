@@ -48,8 +48,8 @@ describe("after the store has lost its data", () => {
   }
 
   const WIRES: [string, () => Wire][] = [
-    ["a stream", () => v1Wire() as Wire],
-    ["polls", () => ({ ...v1Wire(), watchForms: ["poll"] }) as Wire],
+    ["a stream", () => v1Wire()],
+    ["polls", () => ({ ...v1Wire(), watchForms: ["poll"] })],
     ["etcd's API", etcdWire],
   ];
 
@@ -65,7 +65,7 @@ describe("after the store has lost its data", () => {
     expect([(await steps.next()).value, aboutLoss().length]).toMatchObject([{ kind: "changes", revision }, 1]);
   });
 
-  test.each([v1Wire as () => Wire, etcdWire])("a serializable read works with wire %#", async (wire) => {
+  test.each([v1Wire, etcdWire])("a serializable read works with wire %#", async (wire) => {
     const { q, fresh, lose } = await replaceableStore(wire());
     await fresh.kv.put("a", "new");
     lose();
@@ -155,7 +155,7 @@ describe("after the store has lost its data", () => {
   });
 
   test("a subscriber gets a reset although the new store has passed its last event", async () => {
-    const { q, fresh, signal, lose } = await replaceableStore({ ...v1Wire(), watchForms: ["poll"] } as Wire);
+    const { q, fresh, signal, lose } = await replaceableStore({ ...v1Wire(), watchForms: ["poll"] });
     const last = await q.topic("t", text).publish("old");
     const steps = q.topic("t", text).subscribe({ after: 0, signal });
     await steps.next();

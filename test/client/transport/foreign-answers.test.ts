@@ -79,9 +79,9 @@ const HOLD = { key: "/quorate/rw/a/q/1r", created: 1, fence: "1", beside: [], le
 type Call = (q: Client) => Promise<unknown>;
 
 /**
- * All operations, except `unregister`, which cannot fail because the registry entry expires, and `untilWorthIt`, which sends no request.
+ * All operations, except `unregister`, which cannot fail because the registry entry expires, and `waitForMessages`, which sends no request.
  */
-const OPERATIONS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "untilWorthIt">, Call>> = {
+const OPERATIONS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "waitForMessages">, Call>> = {
   acquireLock: (q) => acquireLock(q, "a"),
   tryLock: (q) => tryLock(q, "a"),
   queueForLock: (q) => queueForLock(q, "a"),

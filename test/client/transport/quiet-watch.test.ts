@@ -1,7 +1,6 @@
 /** A watch without events keeps up with the store's revision. */
 import { expect, test } from "vitest";
 import { v1Wire } from "../../../client/wire/v1.ts";
-import type { Wire } from "../../../client/wire/wire.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
 test("a quiet watch gets no reset when it reconnects after a compaction", async ({ onTestFinished }) => {
@@ -24,7 +23,7 @@ test("a quiet watch gets no reset when it reconnects after a compaction", async 
 test("a quiet watch that polls gets no reset after a compaction", async ({ onTestFinished }) => {
   const store = await startTestStore();
   onTestFinished(() => store[Symbol.asyncDispose]());
-  const { q } = store.client({ wire: { ...(v1Wire() as Wire), watchForms: ["poll"] } });
+  const { q } = store.client({ wire: { ...v1Wire(), watchForms: ["poll"] } });
   const steps = q.kv.under("quiet/").watch();
   await store.run(steps.next());
   const next = steps.next();

@@ -7,8 +7,7 @@ import { connect as connectTcp } from "node:net";
 import { promisify } from "node:util";
 import { runInNewContext } from "node:vm";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type OpenOptions, openStore } from "../../../client/connect.ts";
-import { v1Wire } from "../../../client/wire/v1.ts";
+import { type ConnectOptions, openStore } from "../../../client/connect.ts";
 import { Authority } from "../../helpers/authority.ts";
 import { serveForTest } from "../../helpers/http-server.ts";
 import { DEFAULT_CA_SETTER, ENV_PROXY } from "../../helpers/node-features.ts";
@@ -31,7 +30,7 @@ const Agent = globals[DISPATCHER]!.constructor as new (options?: object) => Disp
 /** Only `fetch` sends this header. */
 const nameTransport: RequestListener = ({ headers }, response) => response.end("sec-fetch-mode" in headers ? "fetch" : "node:http");
 
-const transportOf = (options: OpenOptions): Promise<string> =>
+const transportOf = (options: ConnectOptions): Promise<string> =>
   openStore(options).store.call({ method: "GET", path: "/", repeatable: true, decode: String });
 
 function setDispatcher(dispatcher: Dispatcher, key = DISPATCHER): void {
@@ -74,10 +73,6 @@ test.each<[string, () => unknown]>([
   expect(await call()).toBe("node:http");
   change();
   expect(await call()).toBe("fetch");
-});
-
-test("fetch is used with another wire, which may need all of Headers", async () => {
-  expect(await transportOf({ url: (await serveForTest(nameTransport)).url, wire: v1Wire() })).toBe("fetch");
 });
 
 test("what a program does to node:http does not affect the client", async () => {

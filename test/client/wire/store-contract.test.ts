@@ -10,7 +10,6 @@ import { etcdVersion, startEtcd } from "../../helpers/start-etcd.ts";
 import { startQuorate } from "../../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../../helpers/start-server.ts";
-import { ownWire } from "./own-wire.ts";
 import { type ContractOptions, clientContract } from "../../contract/client-port.ts";
 
 interface Side {
@@ -25,7 +24,6 @@ const NO_APPEND = "etcd's API has no append";
 const SIDES: readonly Side[] = [
   { name: "v1", start: startQuorate },
   { name: "etcd's wire to this server", start: startQuorate, wire: etcdWire, options: { noAppend: NO_APPEND } },
-  { name: "a wire of a program's own", start: startQuorate, wire: ownWire, options: { noAppend: NO_APPEND } },
   // A Durable Object, if workerd is available for this machine. Its watches use WebSockets.
   ...(workerd === undefined ? [] : [{ name: "v1 to a Durable Object", start: () => startQuorateWorker() }]),
   // A real etcd, if it is installed.
