@@ -163,7 +163,7 @@ interface Listed {
  */
 export function addressesOf({ clientURLs = [] }: Listed, members: readonly Listed[]): readonly string[] {
   if (members.length === 1 && endpoints.value.length === 1) return endpoints.value;
-  // Members of releases before 0.5 list the default store, where the requests of a namespace must never arrive.
+  // The requests of a namespace must never arrive at the default store.
   return clientURLs.map((url) => (url.endsWith(NAMESPACE_PATH) ? url : url.replace(/\/+$/, "") + NAMESPACE_PATH));
 }
 

@@ -231,9 +231,9 @@ export function farClockLines({ members, time, receivedAt }: Incident): readonly
   });
 }
 
-/** A line for what the verdict does not cover, if there is anything. Members before 0.5 report neither settings nor `unchecked`. */
-export function uncheckedLines({ members, unchecked = members.map(({ name }) => name) }: Incident): readonly IncidentLine[] {
+/** A line for what the verdict does not cover, if there is anything. */
+export function uncheckedLines({ unchecked = [] }: Incident): readonly IncidentLine[] {
   if (unchecked.length === 0) return [];
-  const found = `not checked for ${LIST.format(unchecked)}: a member runs an earlier release, or did not report in time`;
+  const found = `not checked for ${LIST.format(unchecked)}: a member did not report in time`;
   return [{ what: "settings and limits", state: "warning", found }];
 }

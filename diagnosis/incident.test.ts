@@ -59,9 +59,8 @@ test("each finding stays on one line, whatever characters names contain", () => 
   ]);
 });
 
-test("the file names the reporting member and the time, also for an earlier release", () => {
-  const { time: _, alarms: __, failing: ___, held: ____, still: _____, ...earlier } = REPORT;
-  expect(incidentText(earlier, SINCE)).toMatch(new RegExp(`^Quorate, as seen by member a at ${AT}\\n\\nwarning cluster: `));
+test("the file names the reporting member and the time", () => {
+  expect(incidentText(REPORT)).toMatch(new RegExp(`^Quorate, as seen by member a at ${AT}\\n\\nwarning cluster: `));
 });
 
 test("the upgrade hold is reported with its end, and with a warning if the upgrade is overdue", () => {
@@ -73,15 +72,19 @@ test("the upgrade hold is reported with its end, and with a warning if the upgra
 
 test("services that are down are bad, also those beyond the list, and one that is out of traffic is a warning", () => {
   const expired = [{ id: "a", address: "10.0.0.7", incarnation: 1, expiredAt: SINCE }];
-  const linesOf = (cause: "critical" | "draining"): string[] =>
-    incidentLines({ ...REPORT, down: { count: 2, first: [{ service: "web", cause, expired, omitted: 4 }] } })
+  const linesOf = (cause: "critical" | "draining", downCount: number): string[] =>
+    incidentLines({
+      ...REPORT,
+      downCount,
+      down: { count: 2, first: [{ service: "web", cause, asked: downCount > 0, expired, omitted: 4 }] },
+    })
       .filter(({ found }) => /down|out of traffic|usable/.test(found))
       .map(lineText);
-  expect(linesOf("critical")).toEqual([
-    `bad     service web: down, because its instances are critical or have expired: a at ${AT}, and 4 more`,
+  expect(linesOf("critical", 2)).toEqual([
+    expect.stringContaining(`bad     service web: down, because its instances are critical or have expired: a at ${AT}, and 4 more.`),
     "bad     more: 1 other services have no usable instance",
   ]);
-  expect(linesOf("draining")).toEqual([
+  expect(linesOf("draining", 0)).toEqual([
     expect.stringMatching(/^warning service web: out of traffic/),
     expect.stringMatching(/^warning more/),
   ]);
@@ -106,10 +109,8 @@ test("only a service that callers ask for is bad", () => {
   ]);
 });
 
-test("a report says what it has not examined, also that of an earlier release", () => {
-  const { down: _, ...earlier } = REPORT;
+test("a report says what it has not examined", () => {
   expect(incompleteLines(REPORT)).toEqual([]);
-  expect(incompleteLines(earlier)).toMatchObject([{ what: "services", state: "warning" }]);
   expect(incompleteLines({ ...REPORT, incomplete: ["queues", "topics", "services"] }).map(({ found }) => found)).toEqual([
     expect.stringContaining("older ones may be missing"),
     expect.stringContaining("not all queues and topics were examined"),
@@ -124,7 +125,7 @@ test("members of different builds are pointed out, and a Worker's member has the
     return lines.filter(({ what }) => what === "versions" || what === "member m0").map(lineText);
   };
   expect(linesOf({}, { version: undefined, commit: undefined })).toEqual(["ok      member m0: follower, version 0.9.0 (0a1b2c3d)"]);
-  expect(linesOf({}, { version: "0.1.0", commit: undefined })[1]).toMatch(
-    /^warning versions: the members differ: 0.9.0 \(0a1b2c3d\) on m0 and m1; 0.1.0 \(0.8 or earlier\) on m2\./,
+  expect(linesOf({}, { version: "0.10.0", commit: undefined })[1]).toMatch(
+    /^warning versions: the members differ: 0.9.0 \(0a1b2c3d\) on m0 and m1; 0.10.0 on m2\./,
   );
 });

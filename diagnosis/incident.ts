@@ -1,14 +1,10 @@
 /** Formats the report of `GET /v1/incident` as text, for `quorate doctor` and the console's download. It contains names, but no values. */
-import type { ItemOf, OfAnyRelease, ReplyOf } from "../core/api/v1/reply-types.ts";
+import type { ItemOf, ReplyOf } from "../core/api/v1/reply-types.ts";
 import { spaceLines } from "./space.ts";
 
 type Report = ReplyOf<"GET /v1/incident">;
 
-/** The report of a member of any release. */
-export type Incident = OfAnyRelease<Omit<Report, "down" | "expiringApps">, "alarms" | "time"> & {
-  /** Releases before 0.8 do not look for services without a usable instance. */
-  readonly down?: Listed<DownService> | undefined;
-  readonly expiringApps?: readonly ExpiringApp[] | undefined;
+export type Incident = Report & {
   /** When the report arrived, by the caller's clock. The caller adds it. */
   readonly receivedAt?: number;
 };
@@ -17,15 +13,11 @@ export type IncidentState = Report["state"];
 
 export type IncidentMember = ItemOf<Report["members"]>;
 
-/** A service without a usable instance. Releases before 0.9 do not know whether callers ask for it. */
-export type DownService = OfAnyRelease<ItemOf<NonNullable<Report["down"]>["first"]>, "asked">;
+/** A service without a usable instance. */
+export type DownService = ItemOf<NonNullable<Report["down"]>["first"]>;
 
-/** The expired instances and the outages of services. Releases before 0.9 know nothing of callers, and send only the former. */
-export type ServiceRecords = Pick<Records, "services"> & Partial<Records>;
-type Records = ReplyOf<"GET /v1/expired-services">;
-
-/** A token of an app that has ended or ends soon. Releases before 0.9 report neither its cause nor its use. */
-export type ExpiringApp = OfAnyRelease<ItemOf<Report["expiringApps"]>, "cause" | "use">;
+/** The expired instances, the outages and the requirements of services. */
+export type ServiceRecords = Omit<ReplyOf<"GET /v1/expired-services">, "revision">;
 
 export type IncidentJob = ItemOf<NonNullable<Report["jobs"]>["first"]>;
 
@@ -43,8 +35,6 @@ export interface IncidentLine {
   readonly found: string;
 }
 
-/** The version that releases 0.1 to 0.8 all report. */
-const UNNUMBERED = "0.1.0";
 const KINDS = { locks: "lock", elections: "election", rw: "read-write lock", sem: "semaphore", barriers: "barrier" } as const;
 const JOBS = { target: "push target", schedule: "schedule", subscription: "subscription", check: "health check" } as const;
 const CONSUMED = { queues: "queue", topics: "topic", config: "configuration" } as const;
@@ -62,7 +52,7 @@ const issueCommand = (name: string | undefined, service: string | undefined): st
 /** A line for each app or service with a token that has ended or ends soon. */
 export function expiringAppLines({ expiringApps = [], namespace, time = 0 }: Partial<Incident>): readonly IncidentLine[] {
   const where = namespace === undefined ? "" : ` at the address without /ns/${namespace}`;
-  return expiringApps.map(({ name, service, expiresAt, cause = "expiry", use, sentAt }): IncidentLine => {
+  return expiringApps.map(({ name, service, expiresAt, cause, use, sentAt }): IncidentLine => {
     const hasEnded = expiresAt <= time;
     const end = {
       expiry: `${hasEnded ? "expired" : "expires"} at ${exact(expiresAt)}`,
@@ -76,12 +66,11 @@ export function expiringAppLines({ expiringApps = [], namespace, time = 0 }: Par
       sent: `a token that is still being sent${lastSent}, ${end}`,
       unknown: `one of its tokens ${end}`,
       unused: `its token ${end}, and is not being sent`,
-    }[use ?? "unknown"];
+    }[use];
     const issue = `${issueCommand(name, service)}${where}, and deploy the new token`;
     const renewal = use === "unused" ? `If it is still needed, run ${issue}` : `Run ${issue}`;
     const advice = cause === "expiry" ? renewal : "Deploy the current token wherever this one is still in use";
-    const isFailing = use === undefined ? hasEnded : use === "failing";
-    const state = isFailing ? "bad" : use === "unused" ? "ok" : "warning";
+    const state = use === "failing" ? "bad" : use === "unused" ? "ok" : "warning";
     return { what: holderText(name, service), state, found: `${found}. ${advice}` };
   });
 }
@@ -145,12 +134,9 @@ const CAUSES: Readonly<Record<DownService["cause"], string>> = {
   removed: "no instance is registered",
 };
 
-/** Whether users are affected. Releases before 0.9 do not know of callers, so every failure counts there. */
-export const isOutage = ({ asked, cause }: Pick<DownService, "asked" | "cause">): boolean => asked ?? cause !== "draining";
-
 /** Says whether a service is down, and why it cannot take requests. */
 export function causeText(one: Pick<DownService, "asked" | "cause">): string {
-  const state = isOutage(one) ? "down" : one.cause === "draining" ? "out of traffic" : "unusable";
+  const state = one.asked ? "down" : one.cause === "draining" ? "out of traffic" : "unusable";
   return `${state}, because ${CAUSES[one.cause]}`;
 }
 
@@ -178,19 +164,17 @@ export function outageText({ required, since, callers }: Pick<DownService, "requ
 function downAdvice(one: DownService): string {
   const { asked, cause } = one;
   const remedies = one.required ? "Provide an instance" : "Provide an instance, stop the callers";
-  if (asked === true) return `. ${outageText(one)}. ${remedies}, or retire it with quorate service remove`;
+  if (asked) return `. ${outageText(one)}. ${remedies}, or retire it with quorate service remove`;
   if (cause !== "expired") return "";
-  const end = asked === false ? ". No caller is known to ask for it, so this warning ends after an hour" : "";
-  return `${end}. Start it again, or if it is no longer needed, run quorate service remove with its name`;
+  return ". No caller is known to ask for it, so this warning ends after an hour. Start it again, or if it is no longer needed, run quorate service remove with its name";
 }
 
 /** A line for each service without a usable instance. */
-function downLines({ down, downCount }: Partial<Incident>): readonly IncidentLine[] {
+function downLines({ down, downCount = 0 }: Partial<Incident>): readonly IncidentLine[] {
   const lines = (down?.first ?? []).map((one): IncidentLine => {
-    return { what: `service ${one.service}`, state: isOutage(one) ? "bad" : "warning", found: downText(one) + downAdvice(one) };
+    return { what: `service ${one.service}`, state: one.asked ? "bad" : "warning", found: downText(one) + downAdvice(one) };
   });
-  // The worst come first, so the last line tells how bad the others can be.
-  const hasMoreOutages = downCount === undefined ? lines.at(-1)?.state === "bad" : downCount > lines.length;
+  const hasMoreOutages = downCount > lines.length; // the outages come first
   const rest = more(down, "services have no usable instance");
   return [...lines, ...rest.map((line): IncidentLine => (hasMoreOutages ? { ...line, state: "bad" } : line))];
 }
@@ -213,14 +197,9 @@ export function unknownServiceLines({ unknownServices }: Partial<Incident>): rea
 }
 
 /** A line for each part that the report has not examined completely. */
-export function incompleteLines({ incomplete = [], failing, down }: Partial<Incident>): readonly IncidentLine[] {
+export function incompleteLines({ incomplete = [] }: Partial<Incident>): readonly IncidentLine[] {
   const kinds = incomplete.flatMap((kind) => (kind === "services" ? [] : [`${CONSUMED[kind]}s`]));
   const gaps = [
-    [
-      failing !== undefined && down === undefined,
-      "services",
-      "not checked for expired instances, because this member runs a release before 0.8",
-    ],
     [
       incomplete.includes("services"),
       "services",
@@ -255,12 +234,10 @@ export function jobLines({ jobs, deadLetters }: Partial<Incident>): readonly (In
   ];
 }
 
-/** The failures of other namespaces, except for tokens, which have their own lines. Releases before 0.8 count only jobs. */
+/** The failures of other namespaces, except for tokens, which have their own lines. */
 export function failingNamespaces({
-  namespaceFailures,
-  namespaceJobs = [],
+  namespaceFailures = [],
 }: Partial<Incident>): readonly (FailureCounts & { readonly namespace: string })[] {
-  if (namespaceFailures === undefined) return namespaceJobs.map(({ namespace, count }) => ({ namespace, jobs: count }));
   return namespaceFailures.map((one) => ({ ...one, revokedToken: false })).filter((one) => failuresText(one) !== "");
 }
 
@@ -278,7 +255,6 @@ export function upgradeHoldLines({ upgradeHoldEndsAt: endsAt, time = 0 }: Partia
 export function buildOf(incident: Incident, memberId: string): string | undefined {
   // A Worker reports its version only for the store as a whole.
   const { version, commit } = (memberId === incident.seenBy ? incident : incident.members.find(({ id }) => id === memberId)) ?? {};
-  if (version === UNNUMBERED) return `${version} (0.8 or earlier)`;
   return commit === undefined ? version : `${version} (${commit})`;
 }
 
@@ -294,7 +270,7 @@ export function versionLines(incident: Incident): readonly IncidentLine[] {
 
 /** All lines of the report: problems first, then general information. */
 export function incidentLines(incident: Incident): readonly IncidentLine[] {
-  const { members, alarms = [], namespaceAlarms = [], failing, held, still, jobs, deadLetters } = incident;
+  const { members, alarms, namespaceAlarms = [], failing, held, still, jobs, deadLetters } = incident;
   const nameOf = (id: string): string => members.find((one) => one.id === id)?.name ?? BigInt(id).toString(16);
   const lines: readonly IncidentLine[] = [
     { what: "cluster", state: incident.state, found: verdictOf(incident) },
@@ -417,10 +393,10 @@ const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 1024 ** 2).toL
 const singleLine = (text: string): string => text.replaceAll(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, "\ufffd");
 
 /** The report as a file. */
-export function incidentText(incident: Incident, nowMs: number): string {
+export function incidentText(incident: Incident): string {
   const seenBy = incident.members.find(({ id }) => id === incident.seenBy)?.name ?? incident.seenBy;
   const store = incident.namespace === undefined ? "Quorate" : `Quorate, namespace ${incident.namespace}`;
-  const head = `${store}, as seen by member ${singleLine(seenBy)} at ${exact(incident.time ?? nowMs)}`;
+  const head = `${store}, as seen by member ${singleLine(seenBy)} at ${exact(incident.time)}`;
   return [head, "", ...incidentLines(incident).map(lineText), ""].join("\n");
 }
 

@@ -19,7 +19,7 @@ const LAST_ATTEMPT_MS = 1_000;
 /**
  * Takes tokens from a subject's rate limit. If too few are left, none is taken, and the result says when to retry.
  *
- * If a response is lost, the request is retried, and counted once. With etcd or a server before 0.3, that needs an `idempotencyKey`;
+ * If a response is lost, the request is retried, and counted once. With etcd, that needs an `idempotencyKey`;
  * without one the tokens may be counted twice, but are never undercounted.
  *
  * To control retries with a Quorate server, use the `retry` option of `connect`. `shouldRetry` is for etcd.

@@ -56,7 +56,7 @@ export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, r
 
 const withoutRetry = (result: Result): Result => (result.outcome === "retry" ? { ...result, outcome: "dead" } : result);
 
-/** A check is sent without a receipt, so that an app of 0.4 refuses it instead of running the job. */
+/** A check has no receipt, message ID or count of deliveries, which `verifyParts` requires. */
 function verify(request: Request, secret: string, isCheck: boolean): Promise<PushedMessage<Bytes>> {
   const headers = isCheck ? new Headers(request.headers) : request.headers;
   if (isCheck) for (const name of ["quorate-receipt", "quorate-message", "quorate-deliveries"]) headers.set(name, "0");

@@ -5,7 +5,7 @@ import { segmentOf } from "../../core/recipes/names.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import type { QueueState, RedriveOptions } from "../../core/recipes/queues/queue-state.ts";
 import { runOperation } from "../operations/operation.ts";
-import { parseResponse, requireField, sendRead, callOf, unless } from "../wire/calls.ts";
+import { parseResponse, sendRead, callOf, unless } from "../wire/calls.ts";
 import { queuePath } from "./queue-operations.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -22,7 +22,7 @@ export async function queueState(context: RecipeContext, name: string, options: 
   refuseUnknown("queue.state", options, ["signal", "serializable", "minRevision"]);
   return runOperation("queueState", [context, name, options], async (store) => {
     const { oldestAgeMs: _, ...state } = await sendRead<StateMessage>(store, queuePath(name), "dead", options);
-    return requireField(state, "oldestAtMs");
+    return state;
   });
 }
 

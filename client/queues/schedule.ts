@@ -3,7 +3,7 @@ import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client
 import { segmentOf } from "../../core/recipes/names.ts";
 import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
 import { runOperation, operationStore } from "../operations/operation.ts";
-import { callOf, requireField, unless } from "../wire/calls.ts";
+import { callOf, unless } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { type Target, checkTarget, pushServer, sendCommand } from "../push/target.ts";
 import { withUnit } from "../../core/recipes/durations.ts";
@@ -84,8 +84,6 @@ export interface ScheduleStatus extends Omit<Schedule, "everyMs"> {
   by?: string;
 }
 
-const requireRuns = (status: ScheduleStatus): ScheduleStatus => requireField(status, "runs");
-
 /**
  * Reads a schedule with the outcomes of its recent runs.
  * @returns null if it does not exist
@@ -93,13 +91,13 @@ const requireRuns = (status: ScheduleStatus): ScheduleStatus => requireField(sta
 export async function scheduleStatus(context: RecipeContext, name: string, options: CallOptions = {}): Promise<ScheduleStatus | null> {
   refuseUnknown("schedules.status", options, ["signal"]);
   const call = callOf<ScheduleStatus>("GET", schedulePath(name), "catchUp");
-  return unless("keyAbsent", pushServer(context).call(call, options.signal).then(requireRuns), null);
+  return unless("keyAbsent", pushServer(context).call(call, options.signal), null);
 }
 
 /** Reads the status of all schedules that the caller may read. */
 export async function listScheduleStatuses(context: RecipeContext, options: CallOptions = {}): Promise<ScheduleStatus[]> {
   refuseUnknown("listScheduleStatuses", options, ["signal"]);
-  return (await pushServer(context).call(callOf<ScheduleStatus[]>("GET", "/v1/schedules", "map"), options.signal)).map(requireRuns);
+  return pushServer(context).call(callOf<ScheduleStatus[]>("GET", "/v1/schedules", "map"), options.signal);
 }
 
 /**

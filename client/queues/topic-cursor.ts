@@ -1,5 +1,5 @@
 /**
- * The value of a consumer's cursor as this client writes it. Servers, and clients before 0.8, read only the position and the writer's ID.
+ * The value of a consumer's cursor as this client writes it. Servers read only the position and the writer's ID.
  *
  *     <position> at=<ms> <writer>                       after an acknowledgement
  *     <position> at=<ms> complete=<revision> <writer>   with a checkpoint

@@ -100,7 +100,7 @@ export class LostInstance {
     this.#apply(type);
   }
 
-  /** A key that is gone while its lease continues has not expired. Consoles before 0.8 remove an instance in that way. */
+  /** A key that is gone while its lease continues has not expired. It was deleted, as a plain write can do. */
   async checkLease({ store }: RecipeContext, signal: AbortSignal): Promise<void> {
     try {
       await store.remaining(this.#lease, { signal });

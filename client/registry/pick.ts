@@ -10,14 +10,13 @@ import { sendRead, unless } from "../wire/calls.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { FILTER_OPTIONS, READ_OPTIONS } from "../../core/recipes/registry/option-names.ts";
 import { urlInAddress } from "../../core/recipes/registry/address-url.ts";
-import { checkStrategy, strategyOf } from "../../core/recipes/registry/picker.ts";
+import { checkStrategy } from "../../core/recipes/registry/picker.ts";
 
 /** Chooses a node for one call. For many calls, keep a `Pool`. @returns undefined if there is none */
 export async function pickNode(context: RecipeContext, pool: string, options: PickNodeOptions = {}): Promise<PoolNode | undefined> {
   refuseUnknown("pool.pick", options, ["strategy", "zone", "key", ...READ_OPTIONS]);
-  const { zone, key } = options;
+  const { strategy, zone, key } = options;
   checkStrategy(options, key);
-  const strategy = strategyOf(options, key); // a server of 0.8 would use `p2c`
   return runOperation("pickNode", [context, pool, options], (store) =>
     unless(
       "nothingThere",

@@ -1,5 +1,5 @@
 /** Scoped tokens. A token's holder can derive a narrower one without contacting the server. */
-import { errConnectionLost, errUnsupported, isQuorateError, isReason } from "../../core/errors.ts";
+import { errConnectionLost, isQuorateError } from "../../core/errors.ts";
 import { type Duration, milliseconds } from "../../core/recipes/durations.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { attenuate, readToken } from "../../core/tokens/scoped-token.ts";
@@ -72,16 +72,12 @@ export async function revokeToken(url: string, token: string, send: Fetch = (inp
 }
 
 /** The body of a request that revokes a token. @throws QuorateError `badField` unless it is a scoped token */
-export function revocationOf(token: string): { readonly token: string; readonly keepParent?: true } {
-  const isDerived = readToken(`${token}`).restrictions.length > 1;
-  return { token, ...(isDerived && { keepParent: true }) };
+export function revocationOf(token: string): { readonly token: string } {
+  readToken(`${token}`);
+  return { token };
 }
 
 /** Throws the error of a revocation. A refusal alone proves nothing: the token may be valid in another store, or for another request. */
 export function throwUnlessEnded(error: unknown): void {
-  if (isQuorateError(error) && error.details["ended"] === true) return;
-  const isOldServer = isReason(error, "badField") && error.message.includes("keepParent");
-  throw isOldServer
-    ? errUnsupported("the token is not revoked: a server before 0.7 would also revoke its parent, so upgrade it first")
-    : error;
+  if (!isQuorateError(error) || error.details["ended"] !== true) throw error;
 }

@@ -169,7 +169,7 @@ export class RetriedCall<T> {
       if (hasAttemptLeft && this.#repeatSafety === "safe") scope.close();
     };
     const onSilence = (): void => {
-      known.sendsHeartbeats = false; // the member may be from an older release
+      known.sendsHeartbeats = false; // until the next one arrives: a proxy may have begun to hold them back
       abandon();
     };
     // Behind a load balancer, a probe may reach another member, so only heartbeats show that this one is still there.

@@ -66,7 +66,7 @@ test.each<[string, Partial<Failure>, Partial<CallLimits>, used: number, retries:
 
 test.each<[string, Partial<KnownStore>, RepeatSafety]>([
   ["a store that has not responded", {}, "undetermined"],
-  ["a single server of an earlier release", { hasFailover: false }, "unsafe"],
+  ["a single server that has not said that it recognizes repeats", { hasFailover: false }, "unsafe"],
   ["a single server that keeps its records", { hasFailover: false, recognizesRepeats: true }, "safe"],
   ["a cluster behind one address", { hasFailover: true }, "safe"],
   ["several addresses", newStore([url, "http://other.test"]), "safe"],

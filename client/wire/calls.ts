@@ -1,6 +1,6 @@
 /** Builds calls to the v1 API, and reads their responses and errors. */
 import type { ErrorReason } from "../../core/error-reasons.ts";
-import { type QuorateError, errUnsupported, isQuorateError, isReason } from "../../core/errors.ts";
+import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
 import type { ReadOptions } from "../../core/recipes/client-port.ts";
 import { repeatIfRevisionLost } from "./monotonic-reads.ts";
 import type { Call, OperationStore } from "./wire.ts";
@@ -23,12 +23,6 @@ export function parseResponse<T>(body: string, field?: keyof T): T {
   const response = field === undefined ? undefined : (JSON.parse(body) as T | null);
   if (field === undefined ? body === "" : response?.[field] !== undefined) return response as T;
   throw new SyntaxError(`unexpected response ${body.slice(0, 200)}`);
-}
-
-/** Returns a response that has a field of release 0.8. @throws QuorateError `unsupported` if the server is too old to send it */
-export function requireField<T>(response: T, field: keyof T & string): T {
-  if (response[field] === undefined) throw errUnsupported(`the server does not report ${field}: upgrade it first, to 0.8 or later`);
-  return response;
 }
 
 /**

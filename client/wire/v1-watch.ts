@@ -1,7 +1,7 @@
 /** The requests of a watch in the v1 API, and how their responses are read. */
 import { type ErrorDetails, type QuorateError, errCompacted } from "../../core/errors.ts";
 import type { WatchRequest } from "../../core/recipes/client-port.ts";
-import { pathWith, requireField } from "./calls.ts";
+import { pathWith } from "./calls.ts";
 import { type EventMessage, eventOf, keysQuery } from "./v1-messages.ts";
 import type { WatchCall, WatchForm } from "./wire.ts";
 
@@ -17,8 +17,6 @@ interface WatchData {
   readonly revision: number;
   /** Empty if only the revision has advanced. */
   readonly events?: readonly EventMessage[];
-  /** Confirms the heartbeat when a stream opens. */
-  readonly heartbeatMs?: number;
   /** Of a reset. */
   readonly compactRevision?: number;
   /** Of an error. */
@@ -49,10 +47,7 @@ export function watchCall<Problem>(request: WatchRequest, form: WatchForm, error
       if (data === undefined) return undefined;
       if (data.compactRevision !== undefined) throw errCompacted(data);
       if (data.code !== undefined) throw errorIn(data);
-      if (data.events) return { events: data.events.map(eventOf), revision: data.revision };
-      const opensStream = form === "stream" && data.revision !== undefined;
-      if (opensStream) requireField<WatchData>(data, "heartbeatMs");
-      return undefined;
+      return data.events && { events: data.events.map(eventOf), revision: data.revision };
     },
   };
 }

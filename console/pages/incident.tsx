@@ -238,8 +238,8 @@ function Verdict({ report }: { readonly report: Report }) {
 }
 
 function save(report: Report): void {
-  const at = new Date(report.time ?? Date.now());
-  saveFile(`incident-${at.toISOString().slice(0, 19).replaceAll(":", "")}.txt`, incidentText(report, at.getTime()));
+  const at = new Date(report.time);
+  saveFile(`incident-${at.toISOString().slice(0, 19).replaceAll(":", "")}.txt`, incidentText(report));
 }
 
 function Details({ report }: { readonly report: Report }) {

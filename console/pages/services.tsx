@@ -55,14 +55,11 @@ interface ViewProps {
   readonly onStatement: () => void;
 }
 
-/** Releases before 0.10 can neither require nor retire a service. */
-const acceptsStatements = (records: ServiceRecords | undefined): boolean => records?.required !== undefined;
-
 function AllServices({ services, records, onStatement }: ViewProps) {
   return (
     <>
       {services.length === 0 ? <NoInstances name="" /> : <ServiceTable services={services} />}
-      {acceptsStatements(records) && <RequireByName onDone={onStatement} />}
+      {records !== undefined && <RequireByName onDone={onStatement} />}
     </>
   );
 }
@@ -78,8 +75,8 @@ function OneService({ name, services: [health], records, onStatement }: ViewProp
           <Name text={name} /> {health !== undefined && <StateTag state={health.state} />}
         </strong>
       </p>
-      {health === undefined ? <NoInstances name={name} /> : <ServiceSummary of={health} knowsCallers={records?.outages !== undefined} />}
-      {acceptsStatements(records) && <ServiceStatements name={name} health={health} onDone={onStatement} />}
+      {health === undefined ? <NoInstances name={name} /> : <ServiceSummary of={health} />}
+      {records !== undefined && <ServiceStatements name={name} health={health} onDone={onStatement} />}
       {instances.length > 0 && <InstanceTable name={name} instances={instances} />}
       {expired !== undefined && <ExpiredTable of={expired} />}
       {instances.length === 0 && <LastInstances name={name} expired={expired?.instances.map(({ id }) => id) ?? []} />}

@@ -28,8 +28,8 @@ export function addressedStore({ settings: { endpoints } }: Cluster): string | u
  */
 export async function clusterNamespaces(cluster: Cluster, at?: string): Promise<ListedNamespace[]> {
   try {
-    // A Worker lists names with their times of creation; a release before 0.3, only names.
-    return (await listNamespaces(cluster, at)).filter(({ revision, since }) => revision !== undefined || since === null);
+    // A Worker lists only names with their times of creation.
+    return (await listNamespaces(cluster, at)).filter(({ revision }) => revision !== undefined);
   } catch (error) {
     if (!isQuorateError(error) || isTransient(error)) throw error;
     return [];

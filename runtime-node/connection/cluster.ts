@@ -115,7 +115,7 @@ export class Cluster {
 
   /**
    * Calls a method that reads a member's own state, which works without a leader. The request carries name and password, because only a
-   * leader can issue a token. etcd and releases before 0.3 refuse those, and get a token instead.
+   * leader can issue a token. etcd refuses those, and gets a token instead.
    * @param endpoint default: any @throws QuorateError
    */
   async readLocal<T>(

@@ -27,7 +27,7 @@ export async function listMembers(cluster: Cluster): Promise<MembersReply> {
   return cluster.readLocal("cluster/member/list", {});
 }
 
-/** The part `/ns/NAME` of the endpoints, which the URLs that members advertise lack. Empty if there is none. */
+/** The part `/ns/NAME` of the endpoints. Empty if there is none. */
 export function namespacePathOf({ settings }: Cluster): string {
   const name = namespaceIn(settings.endpoints[0] ?? "");
   return name === undefined ? "" : `/ns/${name}`;
@@ -38,7 +38,7 @@ export async function endpointsOf(cluster: Cluster, all: boolean): Promise<reado
   if (!all) return cluster.settings.endpoints;
   const { members = [] } = await listMembers(cluster);
   const path = namespacePathOf(cluster);
-  // Members of releases before 0.5 list the URLs of the default store.
+  // A cluster lists URLs with the path, and a Worker without it.
   return members.flatMap(({ clientURLs = [] }) => clientURLs.map((url) => (url.endsWith(path) ? url : url + path)));
 }
 

@@ -23,15 +23,14 @@ export function namespaceSettings(settings: ClientSettings, name: string): Clien
 }
 
 /**
- * Lists the namespaces besides the default store, by name. There are none behind etcd, or behind the endpoint of a namespace. Members of
- * releases before 0.3 report only the names.
+ * Lists the namespaces besides the default store, by name. There are none behind etcd, or behind the endpoint of a namespace.
  * @param at asks only this endpoint, which then needs no leader
  * @throws QuorateError also if the caller is not an administrator
  */
 export async function listNamespaces(cluster: Cluster, at?: string): Promise<ListedNamespace[]> {
   const endpoints = at === undefined ? cluster.settings.endpoints : [at];
   if (endpoints.some((endpoint) => namespaceIn(endpoint) !== undefined)) return [];
-  if (!(await serves(cluster, endpoints, PATH))) return namesInMetrics(cluster, endpoints);
+  if (!(await servesAdmin(cluster, endpoints))) return [];
   return (await allNamespaces(cluster, at)).filter(({ name }) => name !== "default");
 }
 
@@ -50,18 +49,9 @@ export async function allNamespaces(cluster: Cluster, at?: string, { withFailure
 }
 
 /** Whether the endpoints have the admin API. True if none responds, so that the next request reports why. */
-export const servesAdmin = (cluster: Cluster): Promise<boolean> => serves(cluster, cluster.settings.endpoints, PATH);
-
-function serves(cluster: Cluster, endpoints: readonly string[], path: string): Promise<boolean> {
-  return Promise.any(endpoints.map((endpoint) => cluster.headAt(endpoint, path))).then(
+export function servesAdmin(cluster: Cluster, endpoints = cluster.settings.endpoints): Promise<boolean> {
+  return Promise.any(endpoints.map((endpoint) => cluster.headAt(endpoint, PATH))).then(
     ({ status }) => status !== 404,
     () => true,
   );
-}
-
-/** Release 0.2 has namespaces but no list of them. */
-async function namesInMetrics(cluster: Cluster, endpoints: readonly string[]): Promise<ListedNamespace[]> {
-  if (!(await serves(cluster, endpoints, "/v1/openapi.json")) || !(await serves(cluster, endpoints, "/metrics"))) return [];
-  const page = await cluster.store.call({ method: "GET", path: "/metrics", repeatable: true, decode: (text: string) => text });
-  return Array.from(page.matchAll(/^quorate_namespace_keys\{namespace="([^"]+)"\}/gm), ([, name]) => ({ name: name!, since: null }));
 }

@@ -54,7 +54,6 @@ test.each<[string, string, Parameters<typeof serve>[0]]>([
     "Check that the app can reach the store at its QUORATE_URL",
     ({ headers }) => Response.json({ id: headers.get("webhook-id"), jobs: [], lines: [], error: { message: "connect ECONNREFUSED" } }),
   ],
-  ["outdated", "before 0.5", () => new Response("this deployment does not define sync", { status: 404 })],
   ["notJobs", "not from jobs.fetch", () => Response.json({ jobs: [] })],
   ["notJobs", "redirect to https://app.test/login.", () => Response.redirect("https://app.test/login?key=1")],
   ["notJobs", "--header", () => new Response("log in", { status: 401 })],

@@ -130,7 +130,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     await send("GET", "services/stock");
     const callersFor = async (authorization: string): Promise<unknown> => {
       const response = await fetch(`${server.url}/ns/shop/v1/expired-services`, { headers: { authorization } });
-      return ((await response.json()) as ServiceRecords).unusable!.find(({ service }) => service === "stock")!.callers;
+      return ((await response.json()) as ServiceRecords).unusable.find(({ service }) => service === "stock")!.callers;
     };
     const caller = { kind: "request", user: "app", time: expect.any(Number) };
     expect(await callersFor(`Bearer ${token}`)).toEqual([caller]);

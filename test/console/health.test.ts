@@ -73,11 +73,6 @@ test("a required service is listed without instances and is never dismissed, and
   expect(health.filter((one) => one.isDismissible)).toEqual([]);
 });
 
-test("with a release that knows nothing of callers, every failure is an outage", () => {
-  const down = healthOf(registered, { services }).filter(({ state }) => state === "down");
-  expect(down.map(({ name }) => name)).toEqual(["e", "old", "d"]);
-});
-
 test("traffic goes to passing instances by weight, and to those with a warning only if none is passing", () => {
   const all = [instance("a", "passing", 3), instance("a", "passing"), instance("a", "warning"), instance("a", "draining")];
   expect(all.map((one) => sharesOf(all).get(one))).toEqual([0.75, 0.25, undefined, undefined]);

@@ -3,18 +3,19 @@
  * judges the cluster more often, and by the brief reports of all members.
  */
 import { withVerdict } from "../../../diagnosis/diagnosis.ts";
-import { type Incident, expiringAppLines, failingNamespaces, isOutage, revokedAppLines } from "../../../diagnosis/incident.ts";
+import { type Incident, expiringAppLines, failingNamespaces, revokedAppLines } from "../../../diagnosis/incident.ts";
 import { STORE } from "../../base.ts";
 import { counted } from "../units.ts";
 
 type Down = NonNullable<Incident["down"]>;
 
 /** Splits the services without a usable instance into those that are down and those that nobody asks for. */
-export function splitDown({ down = { count: 0, first: [] }, downCount }: Partial<Incident>): Readonly<Record<"asked" | "unasked", Down>> {
-  const first = down.first.filter(isOutage);
-  // A release before 0.9 sends no count. It lists the worst first, so the last one tells how bad the others can be.
-  const count = downCount ?? (first.length === down.first.length ? down.count : first.length);
-  return { asked: { count, first }, unasked: { count: down.count - count, first: down.first.filter((one) => !isOutage(one)) } };
+export function splitDown({
+  down = { count: 0, first: [] },
+  downCount: count = 0,
+}: Partial<Incident>): Readonly<Record<"asked" | "unasked", Down>> {
+  const first = down.first.filter((one) => one.asked);
+  return { asked: { count, first }, unasked: { count: down.count - count, first: down.first.filter((one) => !one.asked) } };
 }
 
 /** The namespaces in which something has failed, first those with a service that is down. */

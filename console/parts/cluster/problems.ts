@@ -9,7 +9,6 @@ import {
   failingJobsText,
   failuresText,
   incompleteLines,
-  isOutage,
   jobLines,
   revokedAppLines,
   shortServiceLines,
@@ -67,7 +66,7 @@ function jobsProblems(report: Partial<Incident>): readonly Problem[] {
 
 function unusableProblem({ service: name, since, ...state }: DownService): Problem {
   const text = `${causeText(state)}${since === undefined ? "" : `. No usable instance since ${timeText(since)}`}`;
-  return { tone: isOutage(state) ? "bad" : "warn", name, text, page: "services", of: name };
+  return { tone: state.asked ? "bad" : "warn", name, text, page: "services", of: name };
 }
 
 /** A line for each of these services, and one for the rest. @param rest its tone and text */

@@ -65,7 +65,7 @@ export function UnappliedMarks({ marks }: { readonly marks: readonly (InstanceId
                 <th scope="row" class="mono">
                   <Name text={id} />
                 </th>
-                <td>{isRegistered ? "Undone by a release before 0.7 or a plain write. Start the maintenance again." : "Not registered"}</td>
+                <td>{isRegistered ? "Undone by a plain write. Start the maintenance again." : "Not registered"}</td>
                 <td class="does">
                   <EndMaintenance name={name} id={id} />
                 </td>

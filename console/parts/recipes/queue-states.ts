@@ -26,7 +26,7 @@ export async function queueStates(signal: AbortSignal): Promise<{ readonly queue
   return { queues, asOf };
 }
 
-/** Number of the delayed messages that wait for a retry. @returns undefined if the member is of a release before 0.5 */
+/** Number of the delayed messages that wait for a retry. @returns undefined as `unlessUnknown` does */
 export async function countRetries(name: string, { delayed }: QueueState, signal: AbortSignal): Promise<number | undefined> {
   if (delayed === 0) return 0;
   const request = send<{ readonly count: number }>(getQueue(`${encodeURIComponent(name)}/retries/count`), signal);

@@ -1,5 +1,5 @@
 /** Schedules with their next and last runs, and the buttons to pause, resume and run them. */
-import type { ItemOf, OfAnyRelease, ReplyOf } from "../../../core/api/v1/reply-types.ts";
+import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { Confirm } from "../action.tsx";
@@ -8,8 +8,7 @@ import { Table } from "../table.tsx";
 import { duration } from "../units.ts";
 import { When } from "../when.tsx";
 
-/** Releases before 0.4 can neither pause a schedule nor list its runs. */
-export type Schedule = OfAnyRelease<ItemOf<ReplyOf<"GET /v1/schedules">>, "paused" | "runs">;
+export type Schedule = ItemOf<ReplyOf<"GET /v1/schedules">>;
 
 const TONES: Readonly<Record<string, string>> = { finished: "good", failed: "bad", retrying: "warn", skipped: "warn", missed: "warn" };
 
@@ -59,7 +58,7 @@ export function PastRun({ at, outcome }: { readonly at: number; readonly outcome
 }
 
 function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDone: () => void }) {
-  const { name, queue, next, problem, paused = false } = schedule;
+  const { name, queue, next, problem, paused } = schedule;
   const path = `/v1/schedules/${encodeURIComponent(name)}`;
   return (
     <tr data-schedule={name}>
@@ -137,7 +136,7 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
   );
 }
 
-function LastRun({ schedule: { last, runs = [] } }: { readonly schedule: Schedule }) {
+function LastRun({ schedule: { last, runs } }: { readonly schedule: Schedule }) {
   const [run] = runs;
   if (run === undefined) return last === null ? <>none recorded</> : <When ms={last} />;
   return <PastRun {...run} />;

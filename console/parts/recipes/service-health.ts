@@ -1,6 +1,6 @@
 /** The state of each service, from its registered and expired instances, its callers, and whether it is required or retired. */
 import type { ItemOf } from "../../../core/api/v1/reply-types.ts";
-import { type DownService, type ServiceRecords, isOutage } from "../../../diagnosis/incident.ts";
+import type { DownService, ServiceRecords } from "../../../diagnosis/incident.ts";
 import { type ExpiredService, downCauseOf, mayStillBeCalled, recentLosses } from "../../../core/recipes/registry/expired-service.ts";
 import { isUsable, statusesToPick } from "../../../core/recipes/registry/services.ts";
 import type { Instance } from "./instances.ts";
@@ -35,10 +35,7 @@ export interface ServiceHealth<One extends Registered = Instance> {
  * Groups in a single pass, because there may be thousands of services.
  * @returns the services by state; the latest outage first, and otherwise by name
  */
-export function healthOf<One extends Registered>(
-  instances: readonly One[],
-  records: ServiceRecords = { services: [], outages: [] },
-): ServiceHealth<One>[] {
+export function healthOf<One extends Registered>(instances: readonly One[], records: Partial<ServiceRecords> = {}): ServiceHealth<One>[] {
   const registered = new Map<string, One[]>();
   for (const one of instances) {
     const { service } = one;
@@ -58,7 +55,6 @@ export function healthOf<One extends Registered>(
       warning: warnings.get(name),
       min,
       isRetired: retired.has(name),
-      knowsCallers: records.outages !== undefined,
       time,
     });
     const isNeeded = verdict.state === "down" || min !== undefined || own.length > 0;
@@ -85,11 +81,10 @@ interface Evidence {
   readonly record: ExpiredService | undefined;
   /** Set if it is down. */
   readonly outage: Unusable | undefined;
-  /** Set if it has no usable instance, but is not down. Releases before 0.10 do not say so. */
+  /** Set if it has no usable instance, but is not down. */
   readonly warning: Unusable | undefined;
   readonly min: number | undefined;
   readonly isRetired: boolean;
-  readonly knowsCallers: boolean;
   readonly time: number;
 }
 
@@ -109,13 +104,12 @@ function judge(instances: readonly Registered[], evidence: Evidence): Verdict {
 }
 
 /** Judges a service without a usable instance that the store does not report as down. */
-function judgeUnusable(instances: readonly Registered[], { record, warning, min, knowsCallers, time }: Evidence): Verdict {
+function judgeUnusable(instances: readonly Registered[], { record, warning, min, time }: Evidence): Verdict {
   const lost = record?.down === true ? record.instances : [];
   const since = warning?.since ?? (instances.length === 0 ? lost[0]?.expiredAt : undefined);
   const cause = downCauseOf(instances, recentLosses(lost, time)) ?? (min === undefined ? undefined : "removed");
   if (cause === undefined) return { state: "ended", since };
-  const state = !knowsCallers && isOutage({ cause }) ? "down" : WARNINGS[cause];
-  return { state, cause, since, callers: warning?.callers };
+  return { state: WARNINGS[cause], cause, since, callers: warning?.callers };
 }
 
 /** The fraction of the requests that each instance gets by its weight. Those that get none are left out. */

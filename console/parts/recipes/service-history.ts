@@ -1,7 +1,6 @@
 /** What the store remembers of instances besides their keys: which have expired, which services are down, and why each has last failed. */
 import type { ServiceRecords } from "../../../diagnosis/incident.ts";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { isQuorateError } from "../../../core/errors.ts";
 import { segmentOf } from "../../../core/recipes/names.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { type Polled, usePoll } from "../poll.ts";
@@ -23,15 +22,7 @@ export interface PastFailure {
  * @param changes when it changes, they are read again at once
  */
 export function useServiceRecords(changes: number): Polled<ServiceRecords> {
-  const read = async (signal: AbortSignal): Promise<ServiceRecords> => {
-    try {
-      return await send<ServiceRecords>({ method: "GET", path: "/v1/expired-services" }, signal);
-    } catch (error) {
-      // During an upgrade, the page may have moved to a member of a release before 0.8.
-      if (isQuorateError(error) && error.reason === "nothingThere") return { services: [] };
-      throw error;
-    }
-  };
+  const read = (signal: AbortSignal): Promise<ServiceRecords> => send({ method: "GET", path: "/v1/expired-services" }, signal);
   return usePoll(read, RECORDS_EVERY_MS, "", changes);
 }
 

@@ -8,13 +8,7 @@ import type { ServiceHealth } from "./service-health.ts";
 
 const CALLER_KINDS = { request: "", dns: ", with a DNS query", job: ", to push messages" } as const;
 
-interface SummaryProps {
-  readonly of: ServiceHealth;
-  /** False for a release before 0.9. */
-  readonly knowsCallers: boolean;
-}
-
-export function ServiceSummary({ of, knowsCallers }: SummaryProps) {
+export function ServiceSummary({ of }: { readonly of: ServiceHealth }) {
   const { state, cause, since, min, instances } = of;
   if (state === "retired") return <p>It is retired, and raises no alert until an instance registers again.</p>;
   if (cause === undefined && min === undefined) return null;
@@ -36,7 +30,7 @@ export function ServiceSummary({ of, knowsCallers }: SummaryProps) {
           </dd>
         </>
       )}
-      {cause !== undefined && knowsCallers && (
+      {cause !== undefined && (
         <>
           <dt>Callers</dt>
           <dd data-fact="callers">

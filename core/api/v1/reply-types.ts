@@ -13,8 +13,5 @@ type DeepReadonly<T> = T extends object ? { readonly [Field in keyof T]: DeepRea
 /** The body of a successful reply, as in `ReplyOf<"GET /v1/queues/{name}">`. */
 export type ReplyOf<Route extends keyof ResponsesByRoute> = DeepReadonly<Extract<ResponsesByRoute[Route], Success>["output"]>;
 
-/** A reply that may come from an earlier release, which omits the fields `Added`. */
-export type OfAnyRelease<Reply, Added extends keyof Reply> = Omit<Reply, Added> & { readonly [Field in Added]?: Reply[Field] | undefined };
-
 /** An element of an array in a reply, also of an optional one. */
 export type ItemOf<List extends readonly unknown[] | undefined> = NonNullable<List>[number];

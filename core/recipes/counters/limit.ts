@@ -45,7 +45,7 @@ export interface TakeOptions extends RecipeRetryOptions, OnceOptions {
 export interface Taken extends RateResult {
   /** `limit` of the rule that was applied. */
   limit: number;
-  /** True if other clients prevented a decision until the deadline. Only with etcd, or with a server before 0.7. */
+  /** True if other clients prevented a decision until the deadline. Only with etcd. */
   contended: boolean;
   /** Revision of the store as of which this result is correct. */
   revision: number;

@@ -49,7 +49,7 @@ export class RouteSync {
         errors.push(this.#asRouteError(error));
       }
     }
-    const failure = errors.find(({ kind }) => kind === "failed" || kind === "outdated");
+    const failure = errors.find(({ kind }) => kind === "failed");
     if (failure !== undefined) return this.#report(`! ${failure.message}`);
     if (!reportsAbsence) return;
     const closest = errors.find(({ status }) => status !== 404) ?? errors[0];

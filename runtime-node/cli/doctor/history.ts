@@ -6,7 +6,7 @@ import type { Finding } from "./finding.ts";
 /**
  * A long history may be intended, so it gets advice but no warning.
  * @param page metrics in Prometheus' text format
- * @returns undefined if they lack the history, as those of etcd and releases before 0.4 do
+ * @returns undefined if they lack the history, as those of etcd do
  */
 export function judgeHistory(page: string): Finding | undefined {
   const read = (name: string): number[] =>

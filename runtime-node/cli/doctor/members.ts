@@ -108,7 +108,7 @@ export function endpointFindings(
   const each = statuses.map((one): Finding => {
     const what = `member ${one.endpoint}`;
     if (!("reply" in one)) {
-      // In a release before 0.3, the status needs a token, which only a leader can issue.
+      // The report is a separate request, which can succeed although that for the status has failed.
       const report = reports.get(one.endpoint);
       if (report !== undefined && !diagnose([report]).hasQuorum) return { what, state: "bad", found: leaderless };
       if (report !== undefined) return { what, state: "bad", found: `responds, but its status is unknown: ${one.error}` };

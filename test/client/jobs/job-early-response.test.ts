@@ -3,7 +3,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { EARLY_RESPONSE_HEADER } from "../../../core/recipes/push/job-protocol.ts";
 import { MINUTE, setUp, url } from "../../helpers/job-lab.ts";
 
-/** A store on Workers, like one of a release before 0.6, does not send the header. */
+/** A store on Workers does not send the header. */
 function withoutHeader(request: Request): Request {
   request.headers.delete(EARLY_RESPONSE_HEADER);
   return request;

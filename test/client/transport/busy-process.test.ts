@@ -235,7 +235,7 @@ test("the metrics count each call, and not the batch", async () => {
   expect([sent.length, (await count()) - before]).toEqual([2, 10]);
 });
 
-test("a server before 0.6 gets no batch", async () => {
+test("a server that does not offer batches gets none", async () => {
   proxy = async (_, forward) => {
     const { body, status, headers } = await forward();
     return new Response(body, { status, headers: [...headers].filter(([name]) => name !== "quorate-calls") });
@@ -245,7 +245,7 @@ test("a server before 0.6 gets no batch", async () => {
   expect(batches()).toEqual([]);
 });
 
-test.each([404, 403])("after a batch is refused with %i, by a member before 0.6 or a proxy, calls are sent alone", async (status) => {
+test.each([404, 403])("after a batch is refused with %i, as by a proxy, calls are sent alone", async (status) => {
   proxy = async (path, forward) => (path === "/v1/calls" ? new Response("no", { status }) : forward());
   for (let round = 0; round < 2; round++) await times(5, () => client().counter(`refused${status}`).add(1));
   expect(batches()).toHaveLength(1);

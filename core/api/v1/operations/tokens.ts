@@ -149,7 +149,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     keepParent: z
       .literal(true)
       .optional()
-      .describe("Makes releases before 0.7, which would also revoke the parent of a derived token, refuse the request."),
+      .describe("Has no effect: the parent of a derived token always stays valid. Clients of 0.10 send it."),
     id: z.string().optional(),
     user: z
       .string()

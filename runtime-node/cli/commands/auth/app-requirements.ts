@@ -58,7 +58,7 @@ async function isOpenStore(cluster: Cluster): Promise<boolean> {
   return (await cluster.call<{ enabled?: boolean }>("auth/status", {}, { repeatable: true })).enabled !== true;
 }
 
-/** @returns the settings of the member that responds; undefined for a Worker or a release before 0.5 */
+/** @returns the settings of the member that responds; undefined for a Worker */
 async function readSettings(cluster: Cluster): Promise<SharedSettings | undefined> {
   try {
     const { members, seenBy } = await cluster.v1<IncidentReport & { seenBy: string }>("GET", "/v1/incident?brief");

@@ -24,8 +24,8 @@ export interface JobsRoute {
 
 /** A request to the route has failed. */
 export class RouteError extends CommandError {
-  /** `refused`: the signature is invalid for this route. `outdated`: it has an SDK before 0.5. */
-  readonly kind: "unreachable" | "notJobs" | "refused" | "outdated" | "failed";
+  /** `refused`: the signature is invalid for this route. */
+  readonly kind: "unreachable" | "notJobs" | "refused" | "failed";
   readonly status: number | undefined;
 
   constructor(kind: RouteError["kind"], message: string, status?: number) {
@@ -78,15 +78,13 @@ async function callRoute(route: JobsRoute, request: SyncRequest): Promise<SyncRe
   const reply = parseReply(text, id);
   if (reply?.jobs !== undefined) return reply as SyncReply;
   const { status } = response;
-  if (status === 404 && text.includes(`does not define ${SYNC_QUEUE}`))
-    throw new RouteError("outdated", `${address} runs a release of quorate-client before 0.5: upgrade it, or call jobs.sync`, status);
   if (reply?.error === undefined) throw new RouteError("notJobs", `${address} answered HTTP ${status}${adviceFor(response)}`, status);
   const { message } = reply.error;
   const advice = message.endsWith("does not match the secret") ? ". Use the QUORATE_SIGNING_SECRET of that deployment" : "";
   throw new RouteError(status === 401 ? "refused" : "failed", `the app at ${address} reports: ${message}${advice}`, status);
 }
 
-/** With all headers of a delivery, so that a release before 0.5 answers that it has no such job. */
+/** With all headers of a delivery, because the route verifies both in the same way. */
 async function signedHeaders(secret: string, id: string, body: string): Promise<Record<string, string>> {
   const nowMs = Date.now();
   const timestamp = String(Math.floor(nowMs / 1_000));

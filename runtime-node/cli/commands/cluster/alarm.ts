@@ -6,7 +6,7 @@ import type { Cluster, Header } from "../../../connection/cluster.ts";
 import { headerFields } from "../../output/messages.ts";
 import { CommandError } from "../../../exit-codes.ts";
 import type { FieldLine } from "../../output/printer.ts";
-import { endpointsFlag, inNamespace, namesOf, noteOmitted, omittedNamespaces } from "../../whole-cluster.ts";
+import { endpointsFlag, inNamespace, namesOf, omittedNamespaces } from "../../whole-cluster.ts";
 
 interface AlarmMessage {
   readonly memberID?: string;
@@ -33,8 +33,7 @@ const request = (store: Cluster, message: object): Promise<AlarmReply> => store.
 function part(name: string, description: string, disarms: boolean): Command {
   return onCluster(newCommand(name, description), async ({ cluster, print }) => {
     const own = await request(cluster, { action: "GET" });
-    const namespaces = await omittedNamespaces(cluster);
-    const alarmed = namespaces.filter((one) => alarmsOf(one).length > 0);
+    const alarmed = (await omittedNamespaces(cluster)).filter((one) => alarmsOf(one).length > 0);
     if (disarms) {
       checkMayDisarm(cluster, alarmed);
       // The default store comes first, because its alarm CORRUPT stops every command of a namespace.
@@ -47,8 +46,6 @@ function part(name: string, description: string, disarms: boolean): Command {
       json: () => (alarmed.length === 0 ? own : { ...own, alarms }),
       fields: () => [...headerFields(own.header), ...alarms.flatMap(fieldsOf)],
     });
-    // Members of releases before 0.3 list no alarms.
-    if (namespaces.some((one) => one.alarms === undefined)) await noteOmitted(cluster, "these are the alarms of");
   });
 }
 

@@ -132,9 +132,7 @@ async function checkEndpoints(cluster: Cluster): Promise<void> {
   if (within !== undefined)
     throw new CommandError(`namespaces are administered from the default store: remove /ns/${within} from --endpoints`, EXIT.usage);
   if (!(await servesAdmin(cluster)))
-    throw new CommandError(
-      "this endpoint cannot administer namespaces: it is etcd, a release before 0.3, or the host name of one namespace",
-    );
+    throw new CommandError("this endpoint cannot administer namespaces: it is etcd, or the host name of one namespace");
 }
 
 function show(print: Printer, status: NamespaceStatus): void {

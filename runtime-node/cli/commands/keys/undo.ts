@@ -1,7 +1,7 @@
 /** `quorate undo`: restores keys to an earlier state. */
 import { randomUUID } from "node:crypto";
 import type { Command } from "commander";
-import type { OfAnyRelease, ReplyOf } from "../../../../core/api/v1/reply-types.ts";
+import type { ReplyOf } from "../../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { type PastFlags, requestFields, bytesIn, lineOf, warnIfOldest, withPast } from "./past.ts";
@@ -11,8 +11,7 @@ interface UndoFlags extends PastFlags {
   readonly seen?: string;
 }
 
-/** Releases before 0.3 do not count the transactions. */
-type Undone = OfAnyRelease<ReplyOf<"POST /v1/undo">, "transactions">;
+type Undone = ReplyOf<"POST /v1/undo">;
 
 const ACTIONS = {
   write: "write",
@@ -49,7 +48,7 @@ export function command(): Command {
     if (done.keys.some(isConfig))
       console.error(`To bring configuration back: quorate undo ${CONFIG} --prefix --since ${done.since.revision}`);
     const changes = done.keys.filter(({ action }) => action === "write" || action === "delete").length;
-    if ((done.transactions ?? 1) > 1)
+    if (done.transactions > 1)
       console.error(`The values are too large for one transaction, so they ${yes ? "were" : "will be"} written in ${done.transactions}.`);
     if (changes === 0) console.error("Nothing to bring back.");
     else if (yes) console.error(`${changes} ${changes === 1 ? "change" : "changes"} at revision ${done.revision}.`);

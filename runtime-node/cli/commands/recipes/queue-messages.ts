@@ -69,7 +69,7 @@ async function explainNone(client: RecipeContext, queue: string, searched: "retr
     else if (visible + waiting + inFlight + dead === 0 && (await getTarget(client, queue)) === null)
       printError(`Note: the queue has no messages and no target. Check its name with "queue list". An app's queues are at URL/ns/NAME.`);
   } catch (error) {
-    // The command has succeeded, also if the server is too old for these requests.
+    // The command has succeeded, also if these requests fail.
     if (!isQuorateError(error)) throw error;
   }
 }

@@ -4,7 +4,7 @@ import { listAllServices } from "../../../../client/operations/listings.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { downCauseOf, mayStillBeCalled, recentLosses } from "../../../../core/recipes/registry/expired-service.ts";
 import type { Catalogue } from "../../../../core/discovery/instances.ts";
-import { isQuorateError, isReason } from "../../../../core/errors.ts";
+import { isReason } from "../../../../core/errors.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
 import { printError } from "../../../visible-text.ts";
 import type { Run } from "../../client-command.ts";
@@ -14,18 +14,8 @@ import { lineOf } from "../keys/past.ts";
 
 const PATH = "/v1/expired-services";
 
-/**
- * Reads the records of the services that the caller may read.
- * @returns undefined for a release before 0.8, which has none
- */
-export async function readRecords(cluster: Cluster): Promise<ServiceRecords | undefined> {
-  try {
-    return await cluster.v1<ServiceRecords>("GET", PATH);
-  } catch (error) {
-    if (isQuorateError(error) && error.reason === "nothingThere") return undefined;
-    throw error;
-  }
-}
+/** Reads the records of the services that the caller may read. */
+export const readRecords = (cluster: Cluster): Promise<ServiceRecords> => cluster.v1("GET", PATH);
 
 async function forget(cluster: Cluster, name: string, id?: string): Promise<void> {
   await cluster.v1("DELETE", `${PATH}/${segmentOf(name)}${id === undefined ? "" : `?id=${encodeURIComponent(id)}`}`);
@@ -38,10 +28,8 @@ export const removedText = (name: string): string => `the expired instances of $
 export async function removeExpired({ cluster, print }: Run, name: string, id: string | undefined): Promise<void> {
   const shownName = lineOf(id === undefined ? name : `${name}/${id}`);
   const records = await readRecords(cluster);
-  const found = records?.services.find(({ service }) => service === name);
+  const found = records.services.find(({ service }) => service === name);
   if (id !== undefined && found?.instances.some((one) => one.id === id) !== true) throw new NotFoundError(`${shownName} is not registered`);
-  if (records === undefined)
-    throw new CommandError("this server does not record expired instances. To remove one that is registered, add its ID");
   if (found === undefined) throw new NotFoundError(`${shownName} has no expired instances. To remove one that is registered, add its ID`);
   await forget(cluster, name, id);
   print.write(utf8Encode(id === undefined ? removedText(name) : `${shownName} is removed\n`));
@@ -49,11 +37,7 @@ export async function removeExpired({ cluster, print }: Run, name: string, id: s
 
 /** Removes the services of which only expired instances are left. Those stay that are down, or whose instances callers may still be using. */
 export async function removeAllExpired({ cluster, print, hintAtNamespaces }: Run): Promise<void> {
-  const records = await readRecords(cluster);
-  if (records === undefined) throw new NotFoundError("this server does not record expired instances");
-  const { services, outages, time = 0 } = records;
-  if (outages === undefined)
-    throw new CommandError("this server cannot tell which services callers ask for. Upgrade it, or remove each service by its name");
+  const { services, outages, time } = await readRecords(cluster);
   const { services: registered } = await listAllServices(cluster.client());
   const expired = services.filter(({ service }) => !registered.has(service));
   const down = new Map(outages.map((outage) => [outage.service, outage]));
@@ -89,16 +73,15 @@ export function problemLines(registered: Catalogue, all: ServiceRecords, name?: 
   return [...lossLines(registered, all, name), ...statementLines(all, name)];
 }
 
-function lossLines(registered: Catalogue, { services, outages, retired = [], time = 0 }: ServiceRecords, name?: string): string[] {
+function lossLines(registered: Catalogue, { services, outages, retired, time }: ServiceRecords, name?: string): string[] {
   const records = new Map(services.map((record) => [record.service, record]));
-  const down = new Map(outages?.map((outage) => [outage.service, outage]));
+  const down = new Map(outages.map((outage) => [outage.service, outage]));
   const names = name === undefined ? new Set([...down.keys(), ...records.keys(), ...registered.keys()]) : [name];
   return [...names]
     .filter((service) => !retired.includes(service))
     .flatMap((service) => {
       const [record, outage] = [records.get(service), down.get(service)];
       const all = record?.instances ?? [];
-      // Without the time of the store, every expiry counts as recent.
       const recent = recentLosses(all, time);
       const mentioned = name === undefined && outage === undefined ? recent : all;
       const omitted = mentioned.length === all.length ? (record?.omitted ?? 0) : 0;
@@ -107,8 +90,7 @@ function lossLines(registered: Catalogue, { services, outages, retired = [], tim
       const isLossTheCause = cause !== undefined && record?.down === true;
       const lines: string[] = [];
       if (cause !== undefined) {
-        const asked = outages && outage !== undefined;
-        const state = downText({ asked, cause, ...lost, ...(!isLossTheCause && { expired: [] }) });
+        const state = downText({ asked: outage !== undefined, cause, ...lost, ...(!isLossTheCause && { expired: [] }) });
         lines.push(`${lineOf(service)} is ${state}${outage === undefined ? "" : `. ${lineOf(outageText(outage))}`}`);
       }
       if (mentioned.length > 0 && !isLossTheCause) lines.push(`${lineOf(service)} has instances that have expired: ${expiredText(lost)}`);
@@ -116,7 +98,7 @@ function lossLines(registered: Catalogue, { services, outages, retired = [], tim
     });
 }
 
-function statementLines({ outages = [], required = [], retired = [] }: ServiceRecords, name?: string): string[] {
+function statementLines({ outages, required, retired }: ServiceRecords, name?: string): string[] {
   if (name !== undefined && retired.includes(name)) return [`${lineOf(name)} is retired until an instance registers`];
   const down = new Set(outages.map(({ service }) => service));
   return required

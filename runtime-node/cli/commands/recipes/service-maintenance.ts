@@ -14,15 +14,12 @@ import { lineOf } from "../keys/past.ts";
 
 const NOTES = `
 The instance is listed as draining until you pass --off, even if it restarts. "quorate service list" names the IDs that are in maintenance,
-including those that are not registered. This needs the grant services:NAME:register, but not the secret of the instance.
-
-An instance that registers or changes through a member of a release before 0.7 is back in traffic. "quorate service list" reports
-that. Upgrade the member, and repeat this command.`;
+including those that are not registered. This needs the grant services:NAME:register, but not the secret of the instance.`;
 
 const STATES: Readonly<Record<Mark["state"], string>> = {
   applied: "is in maintenance",
   absent: 'is in maintenance and not registered. "quorate service maintenance" with --off removes the mark',
-  overwritten: 'is marked for maintenance, but a release before 0.7 or a plain write has undone that. Repeat "quorate service maintenance"',
+  overwritten: 'is marked for maintenance, but a plain write has undone that. Repeat "quorate service maintenance"',
 };
 
 export function maintenance(): Command {
@@ -45,17 +42,9 @@ export function maintenance(): Command {
   });
 }
 
-/** The server writes the mark, so that a release that would ignore it refuses the request. */
 async function send(client: RecipeContext, method: string, { name, id }: InstanceId): Promise<void> {
   const path = `/v1/services/${segmentOf(name)}/${segmentOf(id, "id")}/maintenance`;
-  try {
-    await serverOf(client, "maintenance").call(callOf<void>(method, path, undefined, undefined, alwaysRetried(client.host)));
-  } catch (error) {
-    // An unknown instance has the same reason.
-    const isUnknownPath = isReason(error, "nothingThere") && error.message.includes("/v1/openapi.json");
-    if (isUnknownPath) throw new CommandError("this server has no maintenance mode. Upgrade all members first");
-    throw error;
-  }
+  await serverOf(client, "maintenance").call(callOf<void>(method, path, undefined, undefined, alwaysRetried(client.host)));
 }
 
 /**

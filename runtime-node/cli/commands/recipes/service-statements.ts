@@ -14,7 +14,6 @@ A required service is down when it has had no usable instance for 20 seconds, ev
 has never started. The store keeps this until you pass --off. A new --min replaces the earlier one. "quorate service remove" suspends it
 until an instance registers again. This needs the grant services:NAME:register.`;
 
-const UPGRADE = "this server cannot require or retire services. Upgrade all members to Quorate 0.10 first";
 const HAS_INSTANCE = "it still has an instance. Stop its instances first, or remove one by adding its ID";
 
 interface RequireFlags {
@@ -42,8 +41,8 @@ function minOf(text: string): number {
 }
 
 async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: string, given: number | undefined): Promise<void> {
-  await unlessTooOld(requireService(cluster.client(), name, { min: given }));
-  const record = (await readRecords(cluster))?.required?.find(({ service }) => service === name);
+  await requireService(cluster.client(), name, { min: given });
+  const record = (await readRecords(cluster)).required.find(({ service }) => service === name);
   const min = given ?? record?.min ?? 1;
   const shownName = lineOf(name);
   print.write(utf8Encode(`${shownName} is required${min === 1 ? "" : `, with at least ${min} instances`}\n`));
@@ -56,41 +55,29 @@ async function startRequiring({ cluster, print, hintAtNamespaces }: Run, name: s
 
 async function stopRequiring({ cluster, print, hintAtNamespaces }: Run, name: string): Promise<void> {
   const records = await readRecords(cluster);
-  await unlessTooOld(stopRequiringService(cluster.client(), name));
-  const wasRequired = records?.required?.some(({ service }) => service === name) === true;
+  await stopRequiringService(cluster.client(), name);
+  const wasRequired = records.required.some(({ service }) => service === name);
   print.write(utf8Encode(`${lineOf(name)} ${wasRequired ? "is no longer" : "is not"} required\n`));
   if (!wasRequired) hintAtNamespaces();
 }
 
-/** Retires a service. If it still has an instance, or the server is too old, only its expired instances are removed. */
+/** Retires a service. If it still has an instance, only its expired instances are removed. */
 export async function retire(run: Run, name: string): Promise<void> {
   const { cluster, print } = run;
   const shownName = lineOf(name);
   const records = await readRecords(cluster);
-  const hasExpired = records?.services.some(({ service }) => service === name) === true;
+  const hasExpired = records.services.some(({ service }) => service === name);
   try {
     await retireService(cluster.client(), name);
   } catch (error) {
-    const isTooOld = isUnknownPath(error);
-    if (!isTooOld && isReason(error, "nothingThere")) throw new NotFoundError(`no service ${shownName} is known`);
-    if (!isTooOld && !isReason(error, "conflict")) throw error;
-    const refusal = `${shownName} is not retired, because ${isTooOld ? UPGRADE : HAS_INSTANCE}`;
+    if (isReason(error, "nothingThere")) throw new NotFoundError(`no service ${shownName} is known`);
+    if (!isReason(error, "conflict")) throw error;
+    const refusal = `${shownName} is not retired, because ${HAS_INSTANCE}`;
     if (!hasExpired) throw new CommandError(refusal);
     await removeExpired(run, name, undefined);
     return printError(refusal);
   }
-  const isRequired = records?.required?.some(({ service }) => service === name) === true;
+  const isRequired = records.required.some(({ service }) => service === name);
   if (hasExpired) print.write(utf8Encode(removedText(name)));
   print.write(utf8Encode(`${shownName} is retired until an instance registers${isRequired ? ", and then required again" : ""}\n`));
-}
-
-/** An unknown service has the same reason. */
-const isUnknownPath = (error: unknown): boolean => isReason(error, "nothingThere") && error.message.includes("/v1/openapi.json");
-
-async function unlessTooOld(request: Promise<void>): Promise<void> {
-  try {
-    await request;
-  } catch (error) {
-    throw isUnknownPath(error) ? new CommandError(UPGRADE) : error;
-  }
 }

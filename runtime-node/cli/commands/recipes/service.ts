@@ -227,7 +227,7 @@ function list(): Command {
     );
     await printMarks(client, name, name === undefined ? all.keys() : []);
     // On standard error, because scripts read the rows.
-    for (const line of problemLines(all, (await readRecords(cluster)) ?? { services: [] }, name)) printError(line);
+    for (const line of problemLines(all, await readRecords(cluster), name)) printError(line);
   });
 }
 
