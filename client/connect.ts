@@ -6,17 +6,16 @@
  */
 import { errBadField } from "../core/errors.ts";
 import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
-import { type ObjectBinding, throughBinding } from "./transport/binding.ts";
+import type { ObjectBinding } from "./transport/binding.ts";
 import { type KnownStore, knownStore } from "./transport/known-stores.ts";
 import { log } from "./log.ts";
 import { type ClientHost, type Platform, platform } from "./host.ts";
-import { type Fetch, type HttpStore, type HttpStoreOptions, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
+import { type Fetch, type HttpStore, type OpenSocket, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys/keys.ts";
 import { markDynamic, stopPrerendering } from "./prerendering.ts";
-import { storeFetch } from "./transport/node/store-fetch.ts";
-import { hasWebSocket } from "./transport/node/untouched-fetch.ts";
 import { processBatches } from "./transport/process-batches.ts";
-import { type Defer, hostDefer } from "./transport/request-context.ts";
+import { hostDefer } from "./transport/request-context.ts";
+import { routeOf } from "./transport/route.ts";
 import { socketBody } from "./transport/socket-body.ts";
 import { type StoreClock, storeClock } from "./transport/store-clock.ts";
 import { explainLateRenewal } from "./transport/worker-limits.ts";
@@ -133,74 +132,52 @@ function checkOptions(options: ConnectOptions): void {
 
 /**
  * Creates the parts of a client, for programs that also use the wire protocol themselves.
+ *
+ * Many programs create a client for each request, so the clients of a process that have the same address share four things:
+ *
+ *     What is shared                  By clients with the same
+ *     what is known about the store   `sender`
+ *     batches of calls                `sender`
+ *     the limit on concurrent calls   `queueOwner`
+ *     caches                          `origin`
+ *
  * @param openSocket opens the WebSocket of a watch. Default: one for each
  * @throws QuorateError `badField`
  */
-export function openStore(
-  given: ConnectOptions,
-  openSocket: HttpStoreOptions["socketBody"] = socketBody,
-): { readonly store: HttpStore; readonly host: Host } {
-  const { url, ...transport } = transportOf(given, openSocket);
-  const { endpoints = url === undefined ? [] : [url], platform: place = platform } = given;
+export function openStore(given: ConnectOptions, openSocket: OpenSocket = socketBody): { readonly store: HttpStore; readonly host: Host } {
+  const { url, custom, ...transport } = routeOf(given, openSocket);
+  const { endpoints = url === undefined ? [] : [url], platform: place = platform, token } = given;
+  // Through another binding or `fetch`, the same address can mean another store.
+  const sender = custom ?? place;
+  // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
+  const queueOwner = given.platform ?? (typeof token === "function" ? token : sender);
+  // The same store and the same clock. A cache that depends on permissions also compares the token and `fetch`: see `HttpStore.identity`.
+  const origin = [place, given.binding, given.jurisdiction, url, ...endpoints];
+  // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
+  const deferBatch = given.platform ? given.platform.defer : custom ? undefined : hostDefer();
+
   const monotonicMs = (): number => place.monotonicMs();
   const clock = storeClock(monotonicMs, () => place.wallMs());
-  // Through another binding or `fetch`, the same address can mean another store.
-  const route = given.binding ?? given.fetch ?? place;
-  const known = knownStore(place, endpoints, route);
+  const known = knownStore(place, endpoints, sender);
   const host = hostOf(place, clock, known, given);
-  const defer = deferForBatches(given);
   const store = httpStore({
-    batches: defer && processBatches(given.fetch ?? place, defer, monotonicMs),
+    ...transport,
+    hasCustomFetch: custom !== undefined,
+    givenFetch: given.fetch,
     wire: given.wire ?? v1Wire(),
+    token,
+    retry: given.retry,
     known,
+    batches: deferBatch && processBatches(sender, deferBatch, monotonicMs),
+    queueOwner,
+    origin,
     host,
     clock,
-    token: given.token,
-    retry: given.retry,
-    queueOwner: queueOwnerOf(given),
-    // Clients that agree in all of these reach the same store with the same clock, so they may share caches.
-    origin: [place, given.binding, given.jurisdiction, url, ...endpoints],
-    givenFetch: given.fetch,
-    ...transport,
   });
   return { store, host };
 }
 
-interface Transport extends Pick<HttpStoreOptions, "fetch" | "hasCustomFetch" | "socketBody" | "hibernates"> {
-  readonly url: string | undefined;
-}
-
-/** How requests reach the store: through a binding, with a custom `fetch`, or in the default way. */
-function transportOf(given: ConnectOptions, openSocket: HttpStoreOptions["socketBody"]): Transport {
-  if (given.binding) {
-    const bound = throughBinding(given.binding, given);
-    return { url: bound.url, fetch: bound.fetch, hasCustomFetch: true, socketBody: bound.openSocket, hibernates: true };
-  }
-  // A custom `fetch` must get all requests, so WebSockets are not used with it.
-  if (given.fetch) return { url: given.url, fetch: given.fetch, hasCustomFetch: true };
-  return {
-    url: given.url,
-    fetch: storeFetch,
-    hasCustomFetch: false,
-    socketBody: hasWebSocket() ? openSocket : undefined,
-  };
-}
-
-/** Schedules the sending of a batch. undefined: each call is sent by itself. */
-function deferForBatches(given: ConnectOptions): Defer | undefined {
-  if (given.platform) return given.platform.defer;
-  // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
-  return given.fetch || given.binding ? undefined : hostDefer();
-}
-
-/** Clients with the same owner share the limit on concurrent calls. */
-function queueOwnerOf(given: ConnectOptions): object {
-  if (given.platform) return given.platform;
-  // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
-  if (typeof given.token === "function") return given.token;
-  return given.fetch ?? given.binding ?? platform;
-}
-
+/** What recipes need of the platform, with the store's clock and the client's logging. */
 function hostOf(place: Platform, clock: StoreClock, known: KnownStore, { waitUntil }: ConnectOptions): ClientHost {
   return {
     monotonicMs: () => place.monotonicMs(),

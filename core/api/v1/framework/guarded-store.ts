@@ -33,12 +33,27 @@ export class GuardedStore extends MemberStore {
   override async txn(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
     if (isReadOnly(request)) return super.txn(request, options);
     const { compares, failureReads, errorFor } = this.#conditions;
-    const { succeeded, responses, revision } = await super.txn(txnOf(compares, [{ op: "txn", ...request }], failureReads), options);
-    if (succeeded) return { ...(responses[0] as TxnResult), revision };
-    // An earlier delivery may have written while the guard was held. The recipe then finds its deduplication record.
-    const lookup = txnOf(request.compare.filter(checksDedupRecord), [], request.failure);
-    const found = lookup.compare.length > 0 && isReadOnly(lookup) ? await super.txn(lookup, options) : undefined;
-    if (found?.succeeded === false) return found;
-    throw errorFor(responses);
+    const guarded = txnOf(compares, [{ op: "txn", ...request }], failureReads);
+    const { succeeded: isHeld, responses, revision } = await super.txn(guarded, options);
+    if (isHeld) return { ...(responses[0] as TxnResult), revision };
+    const duplicate = await this.#resultIfDuplicate(request, options);
+    if (duplicate === undefined) throw errorFor(responses);
+    return duplicate;
+  }
+
+  /**
+   * Finds out whether an earlier delivery of this request has written while the guard was still held. Its retry must not then fail.
+   *
+   * A recipe that deduplicates makes its write depend on the absence of its record, and reads the record in its `failure` branch. This runs
+   * only that comparison and that branch, which needs no guard as long as it writes nothing.
+   * @returns what the recipe expects for a duplicate: a failed transaction with its record. undefined: there is no record
+   */
+  async #resultIfDuplicate(request: TxnRequest, options: MemberTxnOptions | undefined): Promise<(TxnResult & AsOf) | undefined> {
+    const recordIsAbsent = request.compare.filter(checksDedupRecord);
+    const lookup = txnOf(recordIsAbsent, [], request.failure);
+    if (recordIsAbsent.length === 0 || !isReadOnly(lookup)) return undefined;
+    const result = await super.txn(lookup, options);
+    const hasRecord = !result.succeeded;
+    return hasRecord ? result : undefined;
   }
 }
