@@ -13,7 +13,7 @@ import {
 } from "../../core/recipes/registry/groups.ts";
 import { type KeysAsOf, readUnder } from "../../core/recipes/follow.ts";
 import { type StaleOptions, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
-import { registryIn } from "../../core/recipes/registry/registry.ts";
+import { registryIn } from "../../core/recipes/registry/read-registry.ts";
 import { unsliced } from "../../core/flow/steps.ts";
 import { randomLease } from "../../core/recipes/session/session.ts";
 import { Registration, type RegistrationOptions } from "./registration.ts";

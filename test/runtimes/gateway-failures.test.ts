@@ -4,7 +4,7 @@ import { type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { type FullClient, connect } from "../../client/all.ts";
-import { readRegistry } from "../../core/recipes/registry/registry.ts";
+import { readRegistry } from "../../core/recipes/registry/read-registry.ts";
 import { servicePrefix } from "../../core/recipes/registry/services.ts";
 import { CutProxy } from "../helpers/cut-proxy.ts";
 import { RUNTIME_NAMES, runtime } from "../helpers/runtimes.ts";

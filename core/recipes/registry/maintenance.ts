@@ -17,7 +17,8 @@ import { deleteOp, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from ".
 import { commit, readKeys } from "../retry.ts";
 import { objectIn } from "../stored.ts";
 import type { EntryFlag } from "./entry-flag.ts";
-import { type Value, entryIn, readEntryKey, registryKey } from "./registry.ts";
+import { readEntryKey } from "./entry-operations.ts";
+import { type Value, entryIn, registryKey } from "./registry.ts";
 import { servicePrefix } from "./services.ts";
 
 const MARK_KEY = /^\/quorate\/services\/([^/]+)\/\.maintenance\/([^/]+)$/;

@@ -11,16 +11,8 @@ import { type StaleOptions, WatchSupervisor } from "../watch-supervisor.ts";
 import { type FollowOptions, type KeysAsOf, readUnder } from "../follow.ts";
 import { prefixOf } from "../names.ts";
 import { type PickOptions, Picker, strategyOf } from "./picker.ts";
-import {
-  type Entry,
-  type RegistryState,
-  type Value,
-  readRegistry,
-  registryIn,
-  userFields,
-  warnBadEntry,
-  watchRegistry,
-} from "./registry.ts";
+import { type RegistryState, readRegistry, registryIn, warnBadEntry, watchRegistry } from "./read-registry.ts";
+import { type Entry, type Value, userFields } from "./registry.ts";
 import { type Steps, inSlices, unsliced } from "../../flow/steps.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { FOLLOW_OPTIONS, READ_OPTIONS } from "./option-names.ts";

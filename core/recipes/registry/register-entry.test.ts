@@ -4,7 +4,9 @@ import { ascii } from "../../bytes/bytes.ts";
 import type { RecipeContext } from "../client-port.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../requests.ts";
 import { type RegisterEntryOptions, registerEntry } from "./register-entry.ts";
-import { type RegistryTarget, type Value, ownerOf, readEntryKey, userFields } from "./registry.ts";
+import { type RegistryTarget, readEntryKey } from "./entry-operations.ts";
+import { ownerOf } from "./entry-secrets.ts";
+import { type Value, userFields } from "./registry.ts";
 
 const AT = { prefix: ascii("/registry/"), id: "a" };
 const KEY = ascii("/registry/a");

@@ -21,17 +21,9 @@ import { commit } from "../retry.ts";
 import { commitAndRevoke } from "../session/revocation.ts";
 import type { Session } from "../session/session.ts";
 import { type FlagState, NO_FLAG, readFlag } from "./entry-flag.ts";
-import {
-  type Entry,
-  type RegistryTarget,
-  type SeenKey,
-  type Value,
-  entryIn,
-  isReplaceableSecret,
-  ownerOf,
-  registryKey,
-  userFields,
-} from "./registry.ts";
+import type { RegistryTarget, SeenKey } from "./entry-operations.ts";
+import { isReplaceableSecret, ownerOf } from "./entry-secrets.ts";
+import { type Entry, type Value, entryIn, registryKey, userFields } from "./registry.ts";
 
 /** Which existing entries a client may take over, and what a member adds to save log entries. */
 export interface RegisterEntryOptions {

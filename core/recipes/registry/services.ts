@@ -13,18 +13,15 @@ import { type FollowOptions, readUnder, tagOf } from "../follow.ts";
 import { kindPrefix, nameOfSegment, prefixOf } from "../names.ts";
 import { type Candidate, Picker } from "./picker.ts";
 import {
-  type Entry,
   type RegistryChangeType,
   type RegistryState,
   type RegistryChange,
-  type Value,
   entryAfter,
-  entryIn,
   readRegistry,
-  userFields,
   warnBadEntry,
   watchRegistry,
-} from "./registry.ts";
+} from "./read-registry.ts";
+import { type Entry, type Value, entryIn, userFields } from "./registry.ts";
 import { type ServiceCheck, type Verdict, statusWith, checkSettingsOf } from "./service-check.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { refuseOtherValue, refuseUnknown } from "../unknown-options.ts";

@@ -2,7 +2,8 @@ import fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { unsliced } from "../../flow/steps.ts";
 import { tagOf } from "../follow.ts";
-import type { Entry, RegistryChange } from "./registry.ts";
+import type { RegistryChange } from "./read-registry.ts";
+import type { Entry } from "./registry.ts";
 import { WatchedList } from "./watched-list.ts";
 
 const isShown = ({ value }: Entry): boolean => value["state"] === "shown";

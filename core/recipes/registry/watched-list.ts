@@ -1,7 +1,8 @@
 /** The list that a watch of a registry yields. A change converts only its own entries, and copies the references to the others. */
 import type { Steps } from "../../flow/steps.ts";
 import { formatTag } from "../follow.ts";
-import { type Entry, type RegistryChange, type RegistryState, entryAfter } from "./registry.ts";
+import { type RegistryChange, type RegistryState, entryAfter } from "./read-registry.ts";
+import type { Entry } from "./registry.ts";
 
 /** Each change searches the list, so more of them in one revision are slower than building it again. */
 const CHANGES_MAX = 32;

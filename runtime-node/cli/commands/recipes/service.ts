@@ -6,7 +6,8 @@ import { type Catalogue, authorityOf } from "../../../../core/discovery/instance
 import { isQuorateError } from "../../../../core/errors.ts";
 import { listAllServices } from "../../../../client/operations/listings.ts";
 import { registerService } from "../../../../client/registry/services.ts";
-import { deregister, entryIn, readEntryKey } from "../../../../core/recipes/registry/registry.ts";
+import { deregister, readEntryKey } from "../../../../core/recipes/registry/entry-operations.ts";
+import { entryIn } from "../../../../core/recipes/registry/registry.ts";
 import { deleteOp, modifiedAt, oneKey, txnOf } from "../../../../core/recipes/requests.ts";
 import { commit } from "../../../../core/recipes/retry.ts";
 import {

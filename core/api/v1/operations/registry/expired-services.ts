@@ -3,7 +3,7 @@ import * as z from "zod";
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { nameOfSegment, segmentOf } from "../../../../recipes/names.ts";
 import type { ExpiredService } from "../../../../recipes/registry/expired-service.ts";
-import { markRemoved } from "../../../../recipes/registry/registry.ts";
+import { markRemoved } from "../../../../recipes/registry/entry-operations.ts";
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../../recipes/requests.ts";
 import { checkAccess, checkCurrent, mayRead } from "../../../../access/authorised-member.ts";

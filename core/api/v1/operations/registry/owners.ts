@@ -1,5 +1,5 @@
 /** What the server knows about the owners of registry entries, and about their leases. */
-import { ownerOf } from "../../../../recipes/registry/registry.ts";
+import { ownerOf } from "../../../../recipes/registry/entry-secrets.ts";
 import type { LeaseId } from "../../../../store/command.ts";
 import { someKeysOf } from "../../../../store/lease/lease-keys.ts";
 import { isSharedLease } from "../../../../store/lease/shared-lease-ids.ts";

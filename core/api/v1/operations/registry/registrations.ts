@@ -5,7 +5,8 @@
 import * as z from "zod";
 import { ascii } from "../../../../bytes/bytes.ts";
 import { REGISTRY_KINDS, registerOnMember, unregister } from "../../../../recipes/registry/registration.ts";
-import { entryIn, readEntryKey } from "../../../../recipes/registry/registry.ts";
+import { readEntryKey } from "../../../../recipes/registry/entry-operations.ts";
+import { entryIn } from "../../../../recipes/registry/registry.ts";
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { leaseParam, nameParam, objectField, ttlParam } from "../../framework/fields.ts";
 import { operation } from "../../framework/operation.ts";

@@ -10,15 +10,9 @@ import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type LongestTtl, holdTtlSeconds } from "../../../../recipes/durations.ts";
 import { isCompacted, mayHaveSucceeded } from "../../../../recipes/retry.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
-import {
-  type RegistryTarget,
-  type Value,
-  ownEntry,
-  entryIn,
-  readEntryKey,
-  randomSecret,
-  deregister,
-} from "../../../../recipes/registry/registry.ts";
+import { type RegistryTarget, ownEntry, readEntryKey, deregister } from "../../../../recipes/registry/entry-operations.ts";
+import { randomSecret } from "../../../../recipes/registry/entry-secrets.ts";
+import { type Value, entryIn } from "../../../../recipes/registry/registry.ts";
 import { registerEntry } from "../../../../recipes/registry/register-entry.ts";
 import { openSession, renewOnce } from "../../../../recipes/session/session.ts";
 import type { KeyValue } from "../../../../store/command.ts";

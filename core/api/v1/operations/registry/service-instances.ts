@@ -1,16 +1,10 @@
 /** Operations for services and their instances: see core/recipes/registry/services.ts. */
 import * as z from "zod";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
-import {
-  type Entry,
-  type Value,
-  derivedSecret,
-  entryIn,
-  markRemoved,
-  readEntryKey,
-  updateEntry,
-  watchRegistry,
-} from "../../../../recipes/registry/registry.ts";
+import { markRemoved, readEntryKey, updateEntry } from "../../../../recipes/registry/entry-operations.ts";
+import { derivedSecret } from "../../../../recipes/registry/entry-secrets.ts";
+import { watchRegistry } from "../../../../recipes/registry/read-registry.ts";
+import { type Entry, type Value, entryIn } from "../../../../recipes/registry/registry.ts";
 import { mapLabels } from "../../../../recipes/registry/instance-labels.ts";
 import {
   ANNOUNCED,
