@@ -21,6 +21,7 @@ function report(by: string, reaches: string, leader: string, more: Partial<Incid
     works: "Works.",
     next: ["Start them."],
     members,
+    alarms: [],
     seenBy: idOf(by),
     time: 0,
     version: "1",

@@ -1,9 +1,8 @@
 /** Sends single requests with `fetch`, and learns from their responses. retried-call.ts decides where and how often. */
 import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
-import type { AsOf, Host } from "../../core/recipes/client-port.ts";
+import type { Host } from "../../core/recipes/client-port.ts";
 import { isOutOfSubrequests, isTransient } from "../../core/recipes/retry.ts";
 import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
-import { callOf } from "../wire/calls.ts";
 import { forgetLostRevision } from "../wire/monotonic-reads.ts";
 import type { Call, HttpRequest, Wire, OperationStore } from "../wire/wire.ts";
 import { EARLY_HEADERS, finalResponse } from "./early-headers.ts";
@@ -77,7 +76,7 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
 
   const transmitFor = ({ waitMs, batchable }: Call<unknown>, onHeartbeat: () => void): Transmit<CallResponse> => {
     // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
-    if (waitMs) return isWorker() && wire.methods ? fetchWithEarlyHeaders(onHeartbeat) : fetchAlone;
+    if (waitMs) return isWorker() && wire.recipes === undefined ? fetchWithEarlyHeaders(onHeartbeat) : fetchAlone;
     return batches && batchable ? fetchBatched : fetchAlone;
   };
 

@@ -42,7 +42,7 @@ export function ServiceSummary({ of }: { readonly of: ServiceHealth }) {
   );
 }
 
-function Callers({ of: { state, min, callers = [] } }: Pick<SummaryProps, "of">) {
+function Callers({ of: { state, min, callers = [] } }: { readonly of: ServiceHealth }) {
   // A required service is down whether or not anyone asks.
   const isDownByCallers = state === "down" && min === undefined;
   if (!isDownByCallers && callers.length === 0) return <>No caller is known to ask for it.</>;

@@ -33,7 +33,7 @@ test("a nested call that cannot wait forever is sent", async ({ q }) => {
 test("concurrent calls take turns, even in one session", async ({ q }) => {
   const session = await q.session();
   const increment = async (): Promise<unknown> => q.kv.put("n", `${Number((await q.kv.get("n"))?.value ?? 0) + 1}`);
-  await Promise.all([1, 2, 3].map(() => q.withLock("a", increment, { session })));
+  await Promise.all([1, 2, 3].map(() => q.withLock("a", { session }, increment)));
   expect((await q.kv.get("n"))?.value).toBe("3");
   await session.end();
 });

@@ -11,21 +11,16 @@ const record = (service: string, more: object = {}) => ({
   instances: [{ id: "a", address: "a", incarnation: 1, expiredAt: time, ...more }],
 });
 const services = [record("preview"), record("old", { expiredAt: 0 }), record("drained", { expected: true })];
+const records = { services, outages: [], unusable: [], required: [], retired: [], time };
 
 test("outages come first, also one without a record, and expiries that are old or were expected are left out", () => {
   const outages = [{ service: "orders", cause: "removed", since: 0 }] as const;
-  expect(problemLines(new Map(), { services, outages, time })).toEqual([
+  expect(problemLines(new Map(), { ...records, outages })).toEqual([
     "orders is down, because no instance is registered. Callers ask for it, and it has had no usable instance since 1970-01-01T00:00:00.000Z",
     "preview is unusable, because its instances have expired: a at 1970-01-01T02:00:00.000Z",
   ]);
 });
 
 test("with its name, an expiry that is no problem is mentioned", () => {
-  expect(problemLines(new Map(), { services, outages: [], time }, "old")).toEqual([
-    "old has instances that have expired: a at 1970-01-01T00:00:00.000Z",
-  ]);
-});
-
-test("a release that knows nothing of callers has every lost service as down", () => {
-  expect(problemLines(new Map(), { services }, "old")).toEqual([expect.stringMatching(/^old is down, because its instances have expired/)]);
+  expect(problemLines(new Map(), records, "old")).toEqual(["old has instances that have expired: a at 1970-01-01T00:00:00.000Z"]);
 });

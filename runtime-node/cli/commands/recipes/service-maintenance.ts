@@ -3,13 +3,11 @@ import type { Command } from "commander";
 import { callOf, unless } from "../../../../client/wire/calls.ts";
 import { serverOf } from "../../../../client/operations/operation.ts";
 import { alwaysRetried } from "../../../../client/wire/request-id.ts";
-import { isReason } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import { segmentOf } from "../../../../core/recipes/names.ts";
 import { type InstanceId, type Mark, listMarks } from "../../../../core/recipes/registry/maintenance.ts";
 import { listServices, pickFrom } from "../../../../core/recipes/registry/services.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import { CommandError } from "../../../exit-codes.ts";
 import { lineOf } from "../keys/past.ts";
 
 const NOTES = `
