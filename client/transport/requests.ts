@@ -1,6 +1,6 @@
 /** Sends single requests with `fetch`, and learns from their responses. retried-call.ts decides where and how often. */
 import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
-import type { Host } from "../../core/recipes/client-port.ts";
+import type { AsOf, Host } from "../../core/recipes/client-port.ts";
 import { isOutOfSubrequests, isTransient } from "../../core/recipes/retry.ts";
 import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
 import { forgetLostRevision } from "../wire/monotonic-reads.ts";

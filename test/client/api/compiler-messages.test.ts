@@ -26,7 +26,7 @@ const WRONG: Readonly<Record<string, string>> = {
   "job({ input }, (_: { input: string }) => {});": "Types of property 'input' are incompatible",
   'q.withLock("a", { read: ["a"], timeout: "1s" }, async (_, { values }) => values.a);': "'timeout' does not exist",
   'q.withLock("a", { ttl: "5s", timeout: "1s" }, async () => {});': "'timeout' does not exist",
-  'q.withLock("a", async (hold) => hold, { ttl: "5s" });': "has no properties in common",
+  'q.withLock("a", async () => {}, { ttl: "5s" });': "has no properties in common",
   'q.withLock("a", { read: ["a"] }, () => 1);': "'number' is not assignable to type 'Promise",
   'q.withLock("a", { ttl: "5s" });': "'ttl' does not exist",
   'withLock(q, "a", { read: ["a"], timeout: "1s" }, async () => {});': "'timeout' does not exist",
