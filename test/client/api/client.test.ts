@@ -2,19 +2,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { connectAll } from "../../../client/all.ts";
-import {
-  type Client,
-  type Store,
-  acquireLock,
-  connect,
-  fromEnv,
-  isUnknown,
-  json,
-  lockState,
-  outcomeOf,
-  text,
-  tryLock,
-} from "../../../client/client.ts";
+import { type Client, connect, fromEnv, isUnknown, json, outcomeOf, text } from "../../../client/client.ts";
 import { openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import type { WatchStep } from "../../../client/keys/keys.ts";
@@ -160,23 +148,6 @@ describe("transactions", () => {
     expect(() => q.txn().ifHeld(first)).toThrow(/session is lost/);
     expect((await q.kv.get(key))?.value).toBe("1");
   });
-});
-
-test("recipes also run on a store of the caller's own, which has only the methods of the port", async () => {
-  const { store: real, host } = q;
-  const store: Store = {
-    range: (...all) => real.range(...all),
-    txn: (...all) => real.txn(...all),
-    watch: (request) => real.watch(request),
-    grant: (...all) => real.grant(...all),
-    keepAlive: (...all) => real.keepAlive(...all),
-    revoke: (...all) => real.revoke(...all),
-    remaining: (...all) => real.remaining(...all),
-  };
-  const hold = await acquireLock({ store, host }, prefix, { ttl: "5s" });
-  expect(await tryLock(q, prefix)).toBeNull();
-  await hold.release();
-  expect((await lockState(q, prefix)).holder).toBeNull();
 });
 
 describe("recipes as methods", () => {

@@ -31,11 +31,8 @@ test.each([
   expect([...apis]).toEqual([api]);
 });
 
-test.each([
-  ["etcd's wire", etcdWire()],
-  ["a wire that runs all recipes in the client", { ...etcdWire(), recipes: undefined as never }],
-])("queues, topics and semaphores are deleted over %s", async (_, wire) => {
-  const [own, q] = [connectAll(server.client), connectAll({ ...server.client, wire })];
+test("queues, topics and semaphores are deleted over etcd's wire", async () => {
+  const [own, q] = [connectAll(server.client), connectAll({ ...server.client, wire: etcdWire() })];
   await Promise.all([own.queue("a").put("1"), own.topic("a").publish("1"), setSemaphoreLimit(own, "a", 1)]);
   const counts = () => Promise.all(["queues", "topics", "sem"].map((kind) => own.keys(`/quorate/${kind}/`).count()));
   expect(await counts()).not.toContain(0);

@@ -1,6 +1,7 @@
 /** A call that has failed neither holds nor waits for anything, and takes nothing from other calls. */
 import { describe, expect, test } from "vitest";
 import { type AcquireOptions, type FullClient, Session, acquireLock, queueForElection } from "../../../client/all.ts";
+import * as recipes from "../../../client/operations/recipes-here.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
 import { unlessAborted } from "../../../core/recipes/scope.ts";
@@ -58,7 +59,7 @@ function listEntries({ members }: V1Cluster, name: string): string[] {
 describe.each(["server", "client"])("with recipes in the %s", (place) => {
   function startClient(cluster: V1Cluster): FailingClient {
     const client = new FailingClient(cluster);
-    if (place === "client") Object.assign(client.q.store, { recipes: true });
+    if (place === "client") Object.assign(client.q.store, { recipes });
     return client;
   }
 
