@@ -149,7 +149,7 @@ export function expiryOf(expiresAt: number, nowMs: number): Pick<IncidentLine, "
 }
 
 /** The certificates of all members, the one that expires first at the start. */
-function certificatesOf({ members, time = 0 }: Incident) {
+function certificatesOf({ members, time }: Incident) {
   const all = members.flatMap(({ name, certificates = [] }) =>
     certificates.map((one) => ({ name, ...one, ...expiryOf(one.expiresAt, time) })),
   );

@@ -1,9 +1,15 @@
 /** Decides, once for each client, how its requests reach the store: through a binding, with a custom `fetch`, or in the default way. */
-import { throughBinding } from "./binding.ts";
-import type { ConnectOptions } from "../connect.ts";
-import type { HttpStoreOptions, OpenSocket } from "./http-store.ts";
+import { type ObjectBinding, throughBinding } from "./binding.ts";
+import type { Fetch, HttpStoreOptions, OpenSocket } from "./http-store.ts";
 import { storeFetch } from "./node/store-fetch.ts";
 import { hasWebSocket } from "./node/untouched-fetch.ts";
+
+/** The options of `connect` that decide the route. */
+type RouteOptions = Parameters<typeof throughBinding>[1] & {
+  readonly url?: string | undefined;
+  readonly binding?: ObjectBinding | undefined;
+  readonly fetch?: Fetch | undefined;
+};
 
 /** How the requests of a client reach the store. */
 export interface Route extends Pick<HttpStoreOptions, "fetch" | "socketBody" | "hibernates"> {
@@ -14,7 +20,7 @@ export interface Route extends Pick<HttpStoreOptions, "fetch" | "socketBody" | "
 }
 
 /** @param openSocket opens the WebSocket of a watch on the default route @throws QuorateError `badField` */
-export function routeOf(options: ConnectOptions, openSocket: OpenSocket): Route {
+export function routeOf(options: RouteOptions, openSocket: OpenSocket): Route {
   const { binding, fetch, url } = options;
   if (binding) {
     const bound = throughBinding(binding, options);

@@ -189,7 +189,7 @@ function applicationProblems(report: Report): readonly string[] {
 const LIST = new Intl.ListFormat("en");
 
 function Verdict({ report }: { readonly report: Report }) {
-  const { state, summary, since, works, next, members, seenBy, time = Date.now() } = report;
+  const { state, summary, since, works, next, members, seenBy, time } = report;
   const troubles = state === "ok" ? applicationProblems(report) : [];
   const isWell = state === "ok" && troubles.length === 0;
   return (
@@ -243,7 +243,7 @@ function save(report: Report): void {
 }
 
 function Details({ report }: { readonly report: Report }) {
-  const { members, alarms = [], down, failing, held, still, incomplete } = report;
+  const { members, alarms, down, failing, held, still, incomplete } = report;
   const isQuiet = incomplete === undefined && [down, failing, held, still].every((list) => list?.count === 0);
   const { asked, unasked } = splitDown(report);
   return (

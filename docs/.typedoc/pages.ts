@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProjectReflection } from "typedoc";
-import { commentOf, describe, summaryOf } from "./comments.ts";
+import { commentOf, summaryOf } from "./comments.ts";
 import { CONTENTS, ENTRIES, LOW_LEVEL, type PageContents, type Section } from "./contents.ts";
 import { signaturesOf } from "./declarations.ts";
 import { type Item, type Layout, type Placed, addressOf, fileOf, layOut, lookupFor } from "./layout.ts";
