@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { formatDuration, formatTime, parseBool, parseUint } from "./go-values.ts";
 
 test("parseBool() accepts exactly the values that Go does", () => {
@@ -12,6 +12,12 @@ test("parseUint() accepts digits up to 2^64 - 1", () => {
   expect(parseUint("007")).toBe(7);
   expect(parseUint("18446744073709551615")).toBe(18_446_744_073_709_552_000);
   for (const text of ["", "-1", "+1", "1.5", "0x5", "1_0", " 1", "18446744073709551616"]) expect(parseUint(text)).toBeUndefined();
+});
+
+test("parseUint() refuses a million digits without converting them exactly, and ignores leading zeros", () => {
+  const exactly = vi.spyOn(globalThis, "BigInt");
+  const results = [parseUint("1".repeat(1_000_000)), parseUint(`${"0".repeat(1_000_000)}7`)];
+  expect([results, exactly.mock.calls.length]).toEqual([[undefined, 7], 0]);
 });
 
 test("formatTime() agrees with the calendar of the host", () => {

@@ -31,8 +31,9 @@ export function parseUint(text: string): number | undefined {
     const code = text.charCodeAt(at);
     if (code < 0x30 || code > 0x39) return undefined;
   }
-  if (text.length > 15 && BigInt(text) > UINT64_MAX) return undefined;
-  return Number(text);
+  const number = Number(text);
+  // Only a number that rounds to 2^64 needs the exact comparison, which takes a quarter of a second for a million digits.
+  return number < 2 ** 64 || (number === 2 ** 64 && BigInt(text) <= UINT64_MAX) ? number : undefined;
 }
 
 const MS_PER_DAY = 86_400_000;

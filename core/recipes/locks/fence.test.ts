@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { withEachFault } from "../../../test/helpers/each-fault.ts";
 import { RecipeLab } from "../../../test/helpers/recipe-lab.ts";
+import { ascii } from "../../bytes/bytes.ts";
+import { putOp, txnOf } from "../requests.ts";
 import { checkFence } from "./fence.ts";
 
 let lab: RecipeLab;
@@ -48,4 +50,9 @@ test("any call can be lost", async () => {
     (result, first) => expect(result).toEqual(first),
   );
   expect(expected).toEqual([true, true, false]);
+});
+
+test("a stored value with more digits than a token can have is not converted", async () => {
+  await lab.run(lab.client().context.store.txn(txnOf([], [putOp(ascii("/quorate/fences/x"), ascii("1".repeat(100_000)))])));
+  expect(await check(7n)).toEqual({ accepted: true, highest: 7n });
 });

@@ -42,5 +42,5 @@ export async function checkFence(context: RecipeContext, name: string, fence: bi
 
 function registerIn(result: TxnResult): { readonly highest: bigint; readonly modRevision: number } {
   const [kv] = foundAt(result, 0);
-  return { highest: kv === undefined || !/^\d+$/.test(kv.value) ? -1n : BigInt(kv.value), modRevision: kv?.modRevision ?? 0 };
+  return { highest: kv === undefined || !/^\d{1,19}$/.test(kv.value) ? -1n : BigInt(kv.value), modRevision: kv?.modRevision ?? 0 };
 }

@@ -250,3 +250,10 @@ it("preserves bytes of every value", () => {
   const all = String.fromCharCode(...Array.from({ length: 256 }, (_, code) => code)) as Bytes;
   expect(decodeRange(`{"key":"${encodeBase64(all)}"}` as Bytes).key).toBe(all);
 });
+
+it.each([
+  ["limit", "1", "json: cannot unmarshal number EXCERPT into Go value of type int64"],
+  ["sort_order", "a", 'unknown value "EXCERPT" for enum etcdserverpb.RangeRequest_SortOrder'],
+])("the refusal of a very long %s quotes only its beginning", (field, character, message) => {
+  expect(range(JSON.stringify({ [field]: character.repeat(1_000_000) }))).toBe(message.replace("EXCERPT", `${character.repeat(100)}...`));
+});

@@ -119,13 +119,16 @@ function integerIn(text: string, type: string, span: Span): bigint {
   const pattern = span.min === 0n ? /^\d+$/ : /^-?\d+$/;
   const value = pattern.test(text) && text.length <= DIGITS_MAX ? BigInt(text) : null;
   if (value === null || value < span.min || value > span.max) {
-    throw errBadJson(`json: cannot unmarshal number ${text} into Go value of type ${type}`);
+    throw errBadJson(`json: cannot unmarshal number ${excerpt(text)} into Go value of type ${type}`);
   }
   return value;
 }
 
 /** Maximum length of an integer, so that a number with a million digits is not converted. */
 const DIGITS_MAX = 20;
+
+/** etcd quotes all of an invalid value, which makes the reply twice as large as the request. */
+const excerpt = (text: string): string => (text.length > 100 ? `${text.slice(0, 100)}...` : text);
 
 /** Parses a text that consists of a single JSON value, as `json.Unmarshal` does. @throws QuorateError badJson */
 export function innerValue(text: Bytes): JsonTree {
@@ -148,7 +151,7 @@ function readEnum(field: Field, tree: JsonTree): number {
   if (kindOf(tree) === "string") {
     const name = utf8Decode((tree as string).slice(1, -1) as Bytes);
     const number = table.values.indexOf(name);
-    if (number < 0) throw errBadJson(`unknown value ${JSON.stringify(name)} for enum ${table.name}`);
+    if (number < 0) throw errBadJson(`unknown value ${JSON.stringify(excerpt(name))} for enum ${table.name}`);
     return number;
   }
   if (kindOf(tree) !== "number") throw wrongType(tree, table.name);

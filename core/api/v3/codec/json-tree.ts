@@ -66,8 +66,8 @@ function scalarEnd(text: Bytes, from: number): number {
     while (text.charCodeAt(at) !== 0x22) at += text.charCodeAt(at) === 0x5c ? 2 : 1;
     return at + 1;
   }
-  while (at < text.length && !DELIMITERS.includes(text[at]!)) at++;
-  return at;
+  DELIMITER.lastIndex = at;
+  return DELIMITER.exec(text)?.index ?? text.length;
 }
 
-const DELIMITERS = " \t\r\n,:]}";
+const DELIMITER = /[ \t\r\n,:\]}]/g;
