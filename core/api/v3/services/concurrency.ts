@@ -11,6 +11,7 @@ import {
   errElectionNoLeader,
   errElectionNotLeader,
   errEmptyKey,
+  errRequestTooLarge,
   errSessionExpired,
   errWaitCanceled,
   isQuorateError,
@@ -59,8 +60,12 @@ export interface Session {
 /** Operations per transaction, independent of the limit for client transactions. */
 const OPS_MAX = 3;
 
+/** How often the transaction that joins a queue contains its name. As in etcd, that transaction must fit into a request. */
+const NAME_COPIES = 8;
+
 export interface LeaseWaitQueuesOptions extends Omit<MemberStoreOptions, "maxTxnOps"> {
   readonly every: Every;
+  readonly maxRequestBytes: number;
   /** Used in error messages. */
   readonly kind: "mutex" | "election";
 }
@@ -89,8 +94,9 @@ export class LeaseWaitQueues {
     return { lease: id, release, abandon: async () => void (await member.propose({ kind: "leaseRevoke", id, term: 0 })) };
   }
 
-  /** Adds the lease's key to the queue, if missing. @throws QuorateError leaseNotFound, and transaction errors */
+  /** Adds the lease's key to the queue, if missing. @throws QuorateError leaseNotFound, requestTooLarge, and transaction errors */
   async join(name: Bytes, lease: LeaseId, value: Bytes): Promise<Joined> {
+    if (NAME_COPIES * name.length + value.length > this.#options.maxRequestBytes) throw errRequestTooLarge();
     const result = await this.#store.txn(joining(prefixOf(name), lease, value));
     const { own, first } = afterJoining(result);
     const entry = { key: own.key, created: own.createRevision };

@@ -261,3 +261,10 @@ describe("election", () => {
     expect(reply.status).toBe(400);
   });
 });
+
+it.each(["/lock/lock", "/election/campaign"])("%s refuses a name whose transaction would exceed the size of a request", async (path) => {
+  await grant("1");
+  const join = (length: number) => call(path, { name: b64("a".repeat(length)), lease: "1" });
+  expect([await join(200_000), keys()]).toEqual([refusal("etcdserver: request is too large"), []]);
+  expect(await join(190_000)).toMatchObject({ at: "2" });
+});
