@@ -12,7 +12,7 @@ import { readPeerUrls } from "../peer-urls.ts";
 import { hexId } from "../../bytes/hex-id.ts";
 import { innerValue, kindOf } from "../v3/codec/json-exact.ts";
 import { type JsonTree, decodeJsonString } from "../v3/codec/json-tree.ts";
-import { jsonString } from "./json.ts";
+import { jsonString } from "../go-string.ts";
 import { CORS, methodNotAllowed } from "./replies.ts";
 
 const METHODS = "GET,POST,DELETE,PUT";

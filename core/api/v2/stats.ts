@@ -5,7 +5,7 @@ import type { Member } from "../../replica/member.ts";
 import type { ApiReply } from "../http/exchange.ts";
 import { formatDuration, formatTime } from "./go-values.ts";
 import { hexId } from "../../bytes/hex-id.ts";
-import { jsonString } from "./json.ts";
+import { jsonString } from "../go-string.ts";
 import { CORS, methodNotAllowed, notFoundPage } from "./replies.ts";
 import type { StoreCounters } from "./store-counters.ts";
 

@@ -14,6 +14,7 @@ import { type Bytes, fromUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { unreachable } from "../../../invariant.ts";
 import { type KeyValue, NO_LEASE } from "../../../store/command.ts";
+import { jsonString } from "../../go-string.ts";
 import { readExactly } from "./json-exact.ts";
 import { type Field, MESSAGE_NESTING_MAX, type MessageTable, clearGroup, defaultOf, zeroOf } from "./message-table.ts";
 import { KEY_VALUE, RESPONSE_HEADER, type ResponseHeader } from "./messages.ts";
@@ -366,13 +367,5 @@ function headerWriter(): WriteValue {
 
 /** Encodes a string like Go's JSON encoder: in UTF-8, with escapes for <, >, & and Unicode's two line separators. */
 export function quoteText(text: string): Bytes {
-  const quoted = JSON.stringify(text.replace(HALF_PAIR, "\ufffd"));
-  return utf8Encode(quoted.replace(/\\[^]|[<>&\u2028\u2029]/g, escapeOf));
-}
-
-function escapeOf(found: string): string {
-  if (found === "\\b") return "\\u0008";
-  if (found === "\\f") return "\\u000c";
-  if (found[0] === "\\") return found;
-  return "\\u" + found.charCodeAt(0).toString(16).padStart(4, "0");
+  return jsonString(utf8Encode(text)) as Bytes;
 }
