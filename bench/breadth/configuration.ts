@@ -2,6 +2,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import { type Case, FILLERS, entriesOf, putKeys, register } from "./case.ts";
+import type { Interfaces } from "./interfaces.ts";
 import { forEachOf } from "./measured-member.ts";
 
 const config: Case = {
@@ -16,6 +17,27 @@ const config: Case = {
     await member.measureGet("/v1/config/app");
     await member.measureGet("/v1/config/app/rollout");
     await member.measureCommand("config get app");
+  },
+};
+
+/** The larger size is close to the limit on the values of a schema. */
+const schema: Case = {
+  name: "schema",
+  size: 490,
+  unit: "properties",
+  async run(member, size) {
+    const rules = Array.from({ length: size }, (_, at) => [`key${at}`, { type: "string", minLength: 1, maxLength: 100 }]);
+    const body = { type: "object", properties: Object.fromEntries(rules) as object };
+    await member.send("PATCH", "/v1/config/app", { set: entriesOf(size, (at) => `value-${at}`) });
+    const operations: Record<string, (via: Interfaces, at: number) => Promise<unknown>> = {
+      "config.setSchema": ({ q }, at) => q.config("app").setSchema({ ...body, title: `version ${at}` }),
+      "PATCH /v1/config/app of one entry, with a schema": ({ send }, at) => send("PATCH", "/v1/config/app", { set: { key1: `v${at}` } }),
+    };
+    for (const [operation, work] of Object.entries(operations)) {
+      const pauseMs = await member.longestPauseMs(() => work(member, -1));
+      await member.measure(operation, work, { times: 5 });
+      member.record(operation, { "longest pause ms": pauseMs });
+    }
   },
 };
 
@@ -69,4 +91,4 @@ const quotedValues: Case = {
   },
 };
 
-export const CONFIGURATION_CASES: readonly Case[] = [config, followedServices, quotedValues];
+export const CONFIGURATION_CASES: readonly Case[] = [config, schema, followedServices, quotedValues];
