@@ -28,7 +28,7 @@ const CLIENT = [
     message: "The client runs everywhere: fetch, timers and Web Crypto are all it asks of its host (client/host.ts).",
   },
   {
-    group: ["**/api/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
+    group: ["**/core/{access,api,health,leader}/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
     message: "The client is small: it has nothing of the server but core/recipes, core/bytes and core/errors.",
   },
   {
@@ -58,6 +58,19 @@ function layerRules(folder: string, index: number): OxlintOverride {
     files: [`client/${folder}/**/*.ts`],
     rules: { "no-restricted-imports": ["error", { patterns: [...CLIENT, { group, message }] }] },
   };
+}
+
+/** The upper folders of the core, lowest first. Each may import only those before it, and the rest of the core imports none of them. */
+const CORE_LAYERS = ["access", "leader", "health", "api"];
+const coreLayersFrom = (index: number) => ({
+  group: CORE_LAYERS.slice(index).map((name) => `**/${name}/**`),
+  message: `The core imports in one direction: ${CORE_LAYERS.toReversed().join(" > ")} > the rest. Move what you need down, or add it to the services of this folder.`,
+});
+const LOWER_CORE = [...CORE, coreLayersFrom(0)];
+
+function coreLayerRules(folder: string, index: number): OxlintOverride {
+  const higher = index + 1 < CORE_LAYERS.length ? [coreLayersFrom(index + 1)] : [];
+  return { files: [`core/${folder}/**/*.ts`], rules: { "no-restricted-imports": ["error", { patterns: [...CORE, ...higher] }] } };
 }
 
 export default defineConfig({
@@ -91,7 +104,7 @@ export default defineConfig({
     {
       files: ["core/**/*.ts"],
       rules: {
-        "no-restricted-imports": ["error", { patterns: CORE }],
+        "no-restricted-imports": ["error", { patterns: LOWER_CORE }],
         "no-restricted-globals": [
           "error",
           { name: "Date", message: "Time enters as a field of a command, or through core/replica/clock-port.ts." },
@@ -121,6 +134,7 @@ export default defineConfig({
         ],
       },
     },
+    ...CORE_LAYERS.map(coreLayerRules),
     {
       files: ["core/raft/**/*.ts"],
       rules: {
@@ -128,9 +142,9 @@ export default defineConfig({
           "error",
           {
             patterns: [
-              ...CORE,
+              ...LOWER_CORE,
               {
-                group: ["**/store/**", "**/replica/**", "**/api/**", "**/recipes/**", "hono", "hono/**", "zod", "prom-client", "pino"],
+                group: ["**/store/**", "**/replica/**", "**/recipes/**", "hono", "hono/**", "zod", "prom-client", "pino"],
                 message:
                   "Consensus is a pure state machine over opaque bytes: of the core it uses only core/bytes, core/errors and core/invariant.",
               },
@@ -146,9 +160,9 @@ export default defineConfig({
           "error",
           {
             patterns: [
-              ...CORE,
+              ...LOWER_CORE,
               {
-                group: ["**/replica/**", "**/api/**", "hono", "hono/**", "zod"],
+                group: ["**/replica/**", "hono", "hono/**", "zod"],
                 message: "The store knows commands and bytes; who drives it and who asks are above it: they call it, not it them.",
               },
             ],
@@ -163,9 +177,9 @@ export default defineConfig({
           "error",
           {
             patterns: [
-              ...CORE,
+              ...LOWER_CORE,
               {
-                group: ["**/api/**", "hono", "hono/**", "zod"],
+                group: ["hono", "hono/**", "zod"],
                 message: "The API calls the replica through member.ts; the replica knows no view.",
               },
             ],
@@ -211,7 +225,12 @@ export default defineConfig({
             patterns: [
               { group: ["node:*"], message: "The console runs in browsers." },
               {
-                group: ["**/core/{api,raft,replica,store,tokens}/**", "**/adapters/**", "**/runtime-*/**", `!${REPLY_TYPES}`],
+                group: [
+                  "**/core/{access,api,health,leader,raft,replica,store,tokens}/**",
+                  "**/adapters/**",
+                  "**/runtime-*/**",
+                  `!${REPLY_TYPES}`,
+                ],
                 message:
                   "The console is a client like any other: it imports client/, its own files, and the byte strings and requests that client/ is made of.",
               },
@@ -249,6 +268,16 @@ export default defineConfig({
               NO_TESTS,
             ],
           },
+        ],
+      },
+    },
+    {
+      files: ["runtime-node/**/*.ts"],
+      excludeFiles: ["runtime-node/cli/**", "runtime-node/main.ts"],
+      rules: {
+        "no-restricted-imports": [
+          "error",
+          { patterns: [{ group: ["**/cli/**"], message: "The command imports the server, and only main.ts imports the command." }] },
         ],
       },
     },

@@ -1,11 +1,6 @@
 /** Builds the APIs of a namespace on its first request, and ends them when it is deleted. */
-import {
-  DEFAULT_NAMESPACE,
-  NAMESPACE_HEADER,
-  type NamespaceRules,
-  chooseNamespace,
-  namespacesOffMessage,
-} from "../core/api/http/choose-namespace.ts";
+import { NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, namespacesOffMessage } from "../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../core/store/default-namespace.ts";
 import type { OpenRequests } from "../core/api/http/open-requests.ts";
 import type { HttpStore } from "../core/api/http/pipeline.ts";
 import type { GrpcNamespace } from "../adapters/grpc/grpc-server.ts";

@@ -3,7 +3,8 @@
  * folder of static assets, which belongs to the app. A Worker that is bundled from the sources reads them from the binding `CONSOLE`.
  */
 import { type ConsoleFiles, consoleReply, isVisit, toConsole } from "../core/api/app/console.ts";
-import { type Chosen, DEFAULT_NAMESPACE } from "../core/api/http/choose-namespace.ts";
+import type { Chosen } from "../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../core/store/default-namespace.ts";
 import { fromUint8Array, toUint8Array } from "../core/bytes/bytes.ts";
 import { BUNDLED_CONSOLE } from "./bundled-console.ts";
 

@@ -7,7 +7,8 @@
  * Source: https://opentelemetry.io/docs/specs/semconv/http/http-spans/, https://opentelemetry.io/docs/specs/semconv/rpc/grpc/
  */
 import { type Attributes, SpanKind } from "@opentelemetry/api";
-import { type Credentials, REQUEST_ID, type Route } from "../../core/api/http/exchange.ts";
+import { REQUEST_ID, type Route } from "../../core/api/http/exchange.ts";
+import type { Credentials } from "../../core/access/credentials.ts";
 import { METHODS, isWait } from "../../core/api/http/route-table.ts";
 import { type Call, type Method, type Service, waitingError } from "../../core/api/v3/services/services.ts";
 import { type ErrorCode, isQuorateError } from "../../core/errors.ts";

@@ -12,7 +12,7 @@ import type { Applied, CommandBody, KeyRange, ResultOf } from "../store/command.
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { someKeysOf } from "../store/lease/lease-keys.ts";
 import type { StoreView } from "../store/store-view.ts";
-import type { RequestSource } from "../api/http/exchange.ts";
+import type { RequestSource } from "./credentials.ts";
 import { ForwardingMember } from "../replica/forwarding.ts";
 
 export interface AuditRecord extends RequestSource, AuditedAction {

@@ -2,7 +2,7 @@ import { expect, test, vi } from "vitest";
 import { gate } from "../../test/helpers/gate.ts";
 import { localAuthenticator } from "../../test/helpers/local-authenticator.ts";
 import { LocalMember } from "../../test/helpers/local-member.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import { Authenticator } from "./authenticator.ts";
 import { PASSWORDS_WAITING_MAX } from "./password-checks.ts";
 

@@ -19,7 +19,7 @@ import { utf8Decode } from "../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled, errNoLeader } from "../errors.ts";
 import { errStalled } from "../replica/leadership.ts";
 import type { Member } from "../replica/member.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 import type { KeyRange } from "../store/command.ts";
 import { ROOT } from "../store/auth/auth-store.ts";

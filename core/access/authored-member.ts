@@ -4,7 +4,7 @@ import type { Member, ProposalAttributes } from "../replica/member.ts";
 import { formatAuthor } from "../store/author.ts";
 import type { Applied, CommandBody, ResultOf } from "../store/command.ts";
 import { AUTHOR_STATE_VERSION } from "../store/state-machine-version.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import type { Caller } from "./caller.ts";
 import { ForwardingMember } from "../replica/forwarding.ts";
 

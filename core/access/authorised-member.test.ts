@@ -8,7 +8,7 @@ import { type Bytes, EMPTY, ascii, prefixEnd } from "../bytes/bytes.ts";
 import { putOp } from "../recipes/requests.ts";
 import type { AuthChange } from "../store/auth/auth-change.ts";
 import type { CommandBody, LeaseId } from "../store/command.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import { AuthorisedMember } from "./authorised-member.ts";
 
 const [OWN, SHARED] = ["1", "2"] as LeaseId[] as [LeaseId, LeaseId];

@@ -6,7 +6,7 @@
 import type { Member } from "../replica/member.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
 import type { KeyRange } from "../store/command.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import type { Requester } from "./requester.ts";
 import { isAppNamespace } from "./app-namespace.ts";
 import { Authenticator, type AuthenticatorOptions, hasPassword } from "./authenticator.ts";

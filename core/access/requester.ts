@@ -1,5 +1,5 @@
 /** The client that waits for a response, as flow control sees it. */
-import type { RequestSource } from "../api/http/exchange.ts";
+import type { RequestSource } from "./credentials.ts";
 
 /** Implemented by HTTP requests and gRPC calls. */
 export interface Requester {

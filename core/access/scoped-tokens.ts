@@ -7,7 +7,7 @@ import type { TokenKey } from "../store/auth/auth-change.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { Scope } from "../tokens/scope.ts";
 import { derivationOf, isScopedToken, readToken, verifyToken } from "../tokens/scoped-token.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 import { addTokenStream } from "./token-use.ts";
 import { appTokenOf } from "./app-token.ts";

@@ -2,7 +2,7 @@
  * Self-contained tokens, verified with a key, so that members need not store them. Verification is asynchronous, so it runs before a
  * request is handled, and the result is associated with the request.
  */
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "./credentials.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 
 /** The claims that every valid token has. */

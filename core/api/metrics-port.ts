@@ -1,5 +1,5 @@
 /** Port for rendering the metrics of this process. Implementation: adapters/prometheus. */
-import type { Credentials } from "./http/exchange.ts";
+import type { Credentials } from "../access/credentials.ts";
 
 export interface Metrics {
   /** Content type of the page. */

@@ -5,7 +5,7 @@
 import { overlay } from "../overlay.ts";
 import type { Member, PeerInfo } from "../replica/member.ts";
 import { NAMESPACE_HEADER } from "./http/choose-namespace.ts";
-import type { Credentials } from "./http/exchange.ts";
+import type { Credentials } from "../access/credentials.ts";
 
 /** Returns a member whose list has such URLs. @param request one that has selected a namespace other than the default store */
 export function withNamespaceUrls(member: Member, request: Credentials): Member {

@@ -2,7 +2,7 @@
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { QuorateError, errWaitCanceled } from "../errors.ts";
 import type { ResponseReservation } from "../flow/memory-budget.ts";
-import type { RequestSource } from "./http/exchange.ts";
+import type { RequestSource } from "../access/credentials.ts";
 import { UNTHROTTLED } from "./chunk-throttle.ts";
 import type { MemoryLimits } from "./memory-limits.ts";
 import type { Scheduler } from "../flow/scheduler.ts";

@@ -5,7 +5,7 @@ import { targetIn } from "../recipes/push/target.ts";
 import { readOf } from "../recipes/requests.ts";
 import { appUsersOf } from "../access/app-namespace.ts";
 import { hasRevokedAppToken } from "../access/token-owners.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { countCriticalServices, countDeadLetters, findDeadLetters } from "./failure-scans.ts";
 import { findJobProblems, onePerJob } from "./find-problems.ts";
 import type { JobProblem } from "../leader/runner-problems.ts";
@@ -27,7 +27,7 @@ export const failuresOut = z.object({
 export type Failures = Readonly<z.infer<typeof failuresOut>>;
 
 /** Reads the member's own store. @param ofLeader see `findJobProblems` */
-export async function countFailures(services: V1Services, peers: PeerFacts, ofLeader?: readonly JobProblem[]): Promise<Failures> {
+export async function countFailures(services: HealthServices, peers: PeerFacts, ofLeader?: readonly JobProblem[]): Promise<Failures> {
   const { store } = services.member;
   const jobs = onePerJob(await findJobProblems(services, ofLeader));
   const { down, short } = await findServiceProblems(services, peers);

@@ -7,9 +7,10 @@ import { withoutUserJson } from "../recipes/registry/entry-values.ts";
 import { servicesIn } from "../recipes/registry/services.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
 import { hasKeys, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { PERSISTENT } from "../leader/push-health.ts";
 import { QUEUES_AT_ONCE, queuesUnder } from "./undeclared-jobs.ts";
+import { cached } from "../leader/scan-cache.ts";
 
 const PAGE_KEYS = 500;
 /** How many messages of each state are searched. A retry that is due keeps its number, so it is among the first visible ones. */
@@ -25,22 +26,8 @@ export interface DeadLetters {
   readonly count: number;
 }
 
-const results = new WeakMap<V1Services, { readonly revision: number; readonly byId: Map<string, unknown> }>();
-
-/** Keeps a result until the store changes, so that idle namespaces are not read again. */
-export async function cached<T>(services: V1Services, id: string, scan: () => Promise<T>): Promise<T> {
-  const { revision } = services.member.store;
-  if (results.get(services)?.revision !== revision) results.set(services, { revision, byId: new Map() });
-  const { byId } = results.get(services)!;
-  if (!byId.has(id)) {
-    await services.scheduler.pause();
-    byId.set(id, await scan());
-  }
-  return byId.get(id) as T;
-}
-
 /** Returns the queues that have dead letters. Loads no message. */
-export function findDeadLetters(services: V1Services): Promise<readonly DeadLetters[]> {
+export function findDeadLetters(services: HealthServices): Promise<readonly DeadLetters[]> {
   // A scan yields first, which would put a scrape of the metrics behind all queued reads.
   if (queuesUnder(services, "").next().done === true) return Promise.resolve([]);
   return cached(services, "dead", async () => {
@@ -58,12 +45,12 @@ export function findDeadLetters(services: V1Services): Promise<readonly DeadLett
 }
 
 /** Counts the dead letters of all queues. */
-export async function countDeadLetters(services: V1Services): Promise<number> {
+export async function countDeadLetters(services: HealthServices): Promise<number> {
   return (await findDeadLetters(services)).reduce((sum, { count }) => sum + count, 0);
 }
 
 /** Whether a pushed message keeps failing. The health of the target does not show that, because each success resets it. */
-export async function hasFailingMessage(services: V1Services, queue: string): Promise<boolean> {
+export async function hasFailingMessage(services: HealthServices, queue: string): Promise<boolean> {
   if (!hasKeys(services.member.store, keysUnder(failuresPrefix(queue)))) return false;
   const addedAtMs = await cached(services, `failing/${queue}`, async () => {
     let oldestMs = Infinity;
@@ -83,7 +70,7 @@ export async function hasFailingMessage(services: V1Services, queue: string): Pr
 }
 
 /** Counts the services that have a critical instance. */
-export function countCriticalServices(services: V1Services): Promise<number> {
+export function countCriticalServices(services: HealthServices): Promise<number> {
   return cached(services, "critical", async () => {
     const names = new Set<string>();
     for await (const { kvs } of scanKeys(services, keysUnder(kindPrefix("services")), { limit: PAGE_KEYS })) {

@@ -12,7 +12,7 @@ import { readOf } from "../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../store/command.ts";
 import { SCHEDULES } from "../access/schedule-author.ts";
 import { scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { hasFailingMessage } from "./failure-scans.ts";
 import type { JobKind, JobProblem } from "../leader/runner-problems.ts";
 import { diagnoseTarget } from "../leader/push-problems.ts";
@@ -41,7 +41,7 @@ export function onePerJob(problems: readonly FoundProblem[]): FoundProblem[] {
  * @param ofLeader what only the leader knows, such as a write that keeps failing. Default: what this member knows
  */
 export async function findJobProblems(
-  services: V1Services,
+  services: HealthServices,
   ofLeader: readonly JobProblem[] = services.jobProblems?.() ?? [],
 ): Promise<FoundProblem[]> {
   const pause = pauseProblem(services.member.store);
@@ -88,7 +88,7 @@ export async function findJobProblems(
   return [...found.values()];
 }
 
-async function forEachKey(services: V1Services, range: KeyRange, visit: (kv: KeyValue) => void): Promise<void> {
+async function forEachKey(services: HealthServices, range: KeyRange, visit: (kv: KeyValue) => void): Promise<void> {
   for await (const { kvs, more } of scanKeys(services, range, { limit: PAGE_KEYS })) {
     for (const kv of kvs) {
       try {

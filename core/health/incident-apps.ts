@@ -7,7 +7,7 @@ import { isAdministrator } from "../access/before-proposing.ts";
 import { type Caller, nameOf } from "../access/caller.ts";
 import { hasOtherAppToken, hasRefusedAppToken, hasRevokedReplacedToken, refusedName } from "../access/revoked-token-use.ts";
 import { hasRevokedAppToken, isOwnerRevoked } from "../access/token-owners.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import type { PeerFacts } from "./service-problems.ts";
 import { hasJobOfToken } from "../leader/token-jobs.ts";
 
@@ -48,7 +48,7 @@ interface AppsReport {
 }
 
 /** Only administrators of the default store learn of other namespaces. */
-export async function reportApps(services: V1Services, caller: Caller, peers: PeerFacts = []): Promise<AppsReport> {
+export async function reportApps(services: HealthServices, caller: Caller, peers: PeerFacts = []): Promise<AppsReport> {
   const isAdmin = caller.scope === undefined && isAdministrator(services.member.store.auth, nameOf(caller));
   const others = isAdmin ? (services.namespaceServices?.() ?? []) : [];
   const report: Required<AppsReport> = { expiringApps: [], rotatedApps: [], revokedApps: [] };
@@ -69,7 +69,7 @@ export async function reportApps(services: V1Services, caller: Caller, peers: Pe
 }
 
 /** The worst problem of each user of an app, by what the members have been sent. @param peers default: only this member counts */
-export function tokenProblemsOf({ member, namespace, wallMs }: V1Services, peers: PeerFacts = []): TokenProblem[] {
+export function tokenProblemsOf({ member, namespace, wallMs }: HealthServices, peers: PeerFacts = []): TokenProblem[] {
   const nowMs = wallMs();
   // A member forgets the use of tokens when it restarts, as a Worker does when it sleeps.
   const hasSeenADay = (startedAt: number): boolean => nowMs - startedAt >= UNUSED_AFTER_MS;
@@ -82,7 +82,7 @@ export function tokenProblemsOf({ member, namespace, wallMs }: V1Services, peers
 }
 
 /** An entry for the app and for each service that has lost a token, or one for jobs that have stopped although no such token is in use. */
-async function revocationsIn(app: V1Services, facts: PeerFacts, problems: readonly TokenProblem[]): Promise<RevokedApp[]> {
+async function revocationsIn(app: HealthServices, facts: PeerFacts, problems: readonly TokenProblem[]): Promise<RevokedApp[]> {
   const { namespace: name, member } = app;
   const hasStoppedJobs = await hasJobOfToken(app, ({ id }) => isOwnerRevoked(member.store, id));
   // A member that cannot tell may have refused a token.
@@ -104,7 +104,7 @@ async function revocationsIn(app: V1Services, facts: PeerFacts, problems: readon
 }
 
 /** Whether a member is known to have refused the revoked token of an app's user. */
-function isRefused(app: V1Services, user: string, facts: PeerFacts): boolean {
+function isRefused(app: HealthServices, user: string, facts: PeerFacts): boolean {
   const name = refusedName(app.namespace ?? "", user);
   return hasRefusedAppToken(app.member.store, user, app.wallMs()) || facts.some((one) => one?.refusedApps?.includes(name));
 }

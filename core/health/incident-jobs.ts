@@ -12,7 +12,7 @@ import type { MemberFacts } from "../replica/member-facts.ts";
 import { mayRead } from "../access/authorised-member.ts";
 import { isAdministrator } from "../access/before-proposing.ts";
 import { type Caller, nameOf } from "../access/caller.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { countFailures, failuresOut } from "./count-failures.ts";
 import { type DeadLetters, findDeadLetters } from "./failure-scans.ts";
 import { findJobProblems, onePerJob } from "./find-problems.ts";
@@ -52,13 +52,13 @@ const KEY_OF: Readonly<Record<JobKind, (name: string) => Bytes>> = {
  * @param leader the facts of the leader, if it has responded
  */
 export async function reportJobs(
-  services: V1Services,
+  services: HealthServices,
   caller: Caller,
   leader: MemberFacts | undefined,
   peers: PeerFacts = [],
 ): Promise<JobsReport> {
   const { auth } = services.member.store;
-  const ofLeader = (store: V1Services): JobProblem[] | undefined =>
+  const ofLeader = (store: HealthServices): JobProblem[] | undefined =>
     leader?.jobProblems?.flatMap(({ namespace, job, ...rest }) =>
       namespace === store.namespace && isJobKind(job) ? { job, ...rest } : [],
     );

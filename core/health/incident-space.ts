@@ -9,7 +9,7 @@ import { isAppNamespace } from "../access/app-namespace.ts";
 import { mayRead } from "../access/authorised-member.ts";
 import { isAdministrator } from "../access/before-proposing.ts";
 import { type Caller, nameOf } from "../access/caller.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { judgeRecords, recordBytes, recordBytesMax } from "../replica/record-space.ts";
 import { NAMED_PART, type PrefixSize, type SpaceUsage, measureSpace, totalOf } from "./space-usage.ts";
 
@@ -51,7 +51,7 @@ const usedPart = (store: StoreView): number => store.sizeInUseBytes() / quotaOf(
 const needsReport = (store: StoreView): boolean => usedPart(store) > USED_MAX || judgeRecords(store) !== "ok";
 
 /** Reports the store of the request. Administrators of the default store also learn of other namespaces. */
-export async function reportSpace(services: V1Services, caller: Caller): Promise<{ readonly space?: Space[] }> {
+export async function reportSpace(services: HealthServices, caller: Caller): Promise<{ readonly space?: Space[] }> {
   const { store } = services.member;
   const isAdmin = caller.scope === undefined && isAdministrator(store.auth, nameOf(caller));
   const space: Space[] = [];
@@ -80,7 +80,7 @@ interface Measurement {
 const measurements = new WeakMap<StoreView, Measurement>();
 
 /** The console asks every few seconds, and any user may ask. */
-function usageOf({ host, scheduler }: V1Services, store: StoreView): Promise<SpaceUsage> {
+function usageOf({ host, scheduler }: HealthServices, store: StoreView): Promise<SpaceUsage> {
   const now = { atMs: host.monotonicMs(), usedBytes: store.sizeInUseBytes(), keys: store.keyCount() };
   const isSimilar = (then: Measurement, field: "usedBytes" | "keys"): boolean =>
     Math.abs(now[field] - then[field]) <= now[field] * REUSE.changedPart;
@@ -93,7 +93,7 @@ function usageOf({ host, scheduler }: V1Services, store: StoreView): Promise<Spa
   return usage;
 }
 
-async function describe(services: V1Services, { name, store }: NamedStore, isReadable: (size: PrefixSize) => boolean): Promise<Space> {
+async function describe(services: HealthServices, { name, store }: NamedStore, isReadable: (size: PrefixSize) => boolean): Promise<Space> {
   const { historyBytes, prefixes } = await usageOf(services, store);
   const usedBytes = store.sizeInUseBytes();
   const isNamespace = name !== undefined;

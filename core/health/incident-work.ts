@@ -20,12 +20,11 @@ import type { KeyRange, KeyValue, RangeRequest } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { Caller } from "../access/caller.ts";
 import { mayRead } from "../access/authorised-member.ts";
-import { MemberStore } from "../api/member-store.ts";
 import { WaitQueueHistory, participantKey } from "./lock-history.ts";
-import { writtenAt } from "../api/v1/history/revisions.ts";
+import { writtenAt } from "../replica/read-keys.ts";
 import { parsedKeys } from "../recipes/registry/parsed-store.ts";
 import { visibleCallers } from "./service-callers.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { RECORDS_MAX } from "../leader/expiry-records.ts";
 import { type DownService, type PeerFacts, type RequiredService, findServiceProblems } from "./service-problems.ts";
 import { instancesUnder } from "../leader/service-scans.ts";
@@ -104,7 +103,7 @@ export interface Work {
 /** Each scan holds all instances in memory, and an incident brings many requests. */
 const CONCURRENT_SCANS = 2;
 
-export function workOf(services: V1Services, caller: Caller, signal?: AbortSignal, peers: PeerFacts = []): Promise<Work> {
+export function workOf(services: HealthServices, caller: Caller, signal?: AbortSignal, peers: PeerFacts = []): Promise<Work> {
   const find = async (): Promise<Work> => {
     signal?.throwIfAborted();
     const scan = new Scan(services, caller);
@@ -140,15 +139,15 @@ interface ReadableProblems {
 class Scan {
   /** The kinds of which a name may have been left out. */
   readonly incomplete = new Set<Examined>();
-  readonly #services: V1Services;
+  readonly #services: HealthServices;
   readonly #caller: Caller;
   readonly #context: RecipeContext;
   readonly #nowMs: number;
 
-  constructor(services: V1Services, caller: Caller) {
+  constructor(services: HealthServices, caller: Caller) {
     this.#services = services;
     this.#caller = caller;
-    this.#context = { store: new MemberStore(services.member, services), host: services.host };
+    this.#context = { store: services.storeFor(services.member), host: services.host };
     this.#nowMs = services.host.clockMs();
   }
 

@@ -3,7 +3,7 @@ import * as z from "zod";
 import type { AuthView } from "../store/auth/auth-store.ts";
 import { isAdministrator } from "../access/before-proposing.ts";
 import { type Caller, nameOf } from "../access/caller.ts";
-import type { Credentials } from "../api/http/exchange.ts";
+import type { Credentials } from "../access/credentials.ts";
 
 /** More than one, because the last is often the operator who looks into the outage. */
 const CALLERS_MAX = 3;

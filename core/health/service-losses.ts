@@ -6,8 +6,8 @@ import type { KeyValue } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
 import { SUSTAINED_MS } from "../access/activity.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
-import { writtenAt } from "../api/v1/history/revisions.ts";
+import type { HealthServices } from "./services.ts";
+import { writtenAt } from "../replica/read-keys.ts";
 import { SERVICES, instanceAt, instancesUnder, segmentOfInstance } from "../leader/service-scans.ts";
 
 /** Beyond this, the services that have changed least recently are forgotten. */
@@ -53,7 +53,7 @@ export class ServiceLosses {
   }
 
   /** Reads the revisions since the last call. Calls must not overlap. */
-  async update(services: V1Services): Promise<void> {
+  async update(services: HealthServices): Promise<void> {
     const { store } = services.member;
     const { revision } = store;
     await store.untilEventsQueued?.();
@@ -70,7 +70,7 @@ export class ServiceLosses {
   }
 
   /** Ends early if a compaction overtakes it. */
-  async #readUpTo(services: V1Services, revision: number): Promise<void> {
+  async #readUpTo(services: HealthServices, revision: number): Promise<void> {
     const filters = { noPut: false, noDelete: false, prevKv: true };
     const { store } = services.member;
     const watcher = store.watch({ ...SERVICES, ...filters, startRevision: this.#nextRevision, isBrief: true, onReady: () => {} });
@@ -87,7 +87,7 @@ export class ServiceLosses {
     }
   }
 
-  #add({ member }: V1Services, { type, kv, prev }: WatchEvent): void {
+  #add({ member }: HealthServices, { type, kv, prev }: WatchEvent): void {
     const segment = segmentOfInstance(kv.key);
     if (!isEntrySegment(kv.key.slice(instancesUnder(segment).key.length))) return;
     const wasUsable = prev === null ? type === "delete" : isUsableKey(prev);

@@ -12,8 +12,8 @@ import type { MemberFacts, UnmetDemand } from "../replica/member-facts.ts";
 import { SUSTAINED_MS } from "../access/activity.ts";
 import { type ServiceCaller, callersOut, lastCallers } from "./service-callers.ts";
 import { serviceRequestsOf } from "./service-requests.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
-import { writtenAt } from "../api/v1/history/revisions.ts";
+import type { HealthServices } from "./services.ts";
+import { writtenAt } from "../replica/read-keys.ts";
 import { expiredInstanceOut } from "../leader/expiry-records.ts";
 import { type ServiceScan, scanServices } from "../leader/service-scans.ts";
 import { demandReviewOf } from "./unmet-demand.ts";
@@ -59,13 +59,13 @@ export interface ServiceProblems {
 export type PeerFacts = readonly (MemberFacts | undefined)[];
 
 /** Asks the other members for their facts. */
-export function askPeers({ member, factsOf }: Pick<V1Services, "member" | "factsOf">): Promise<PeerFacts> {
+export function askPeers({ member, factsOf }: Pick<HealthServices, "member" | "factsOf">): Promise<PeerFacts> {
   const peers = member.members().filter(({ id }) => id !== member.memberId);
   return Promise.all(peers.map(async ({ id }) => factsOf?.(id)));
 }
 
 /** @param peers default: only the callers of this member count */
-export async function findServiceProblems(services: V1Services, peers: PeerFacts = []): Promise<ServiceProblems> {
+export async function findServiceProblems(services: HealthServices, peers: PeerFacts = []): Promise<ServiceProblems> {
   const demand = await demandOf(services, peers);
   const scan = await scanServices(services);
   const { registered, lost, required, retired } = scan;
@@ -91,7 +91,7 @@ export async function findServiceProblems(services: V1Services, peers: PeerFacts
  * @returns `unknown` if they do, but nothing shows that it is a service
  */
 async function judgeUnusable(
-  services: V1Services,
+  services: HealthServices,
   scan: ServiceScan,
   segment: Bytes,
   unmet: readonly UnmetDemand[],
@@ -130,7 +130,7 @@ export function requiredServices({ required }: ServiceScan): RequiredService[] {
 
 /** Since when a service has had no usable instance; undefined if that is no longer known. */
 async function unusableSince(
-  services: V1Services,
+  services: HealthServices,
   { registered, lost, required }: ServiceScan,
   segment: Bytes,
 ): Promise<number | undefined> {
@@ -145,7 +145,7 @@ async function unusableSince(
 }
 
 /** The last callers at this member, and at the others where they keep asking. */
-function callersOf({ member }: V1Services, segment: Bytes, unmet: readonly UnmetDemand[]): ServiceCaller[] {
+function callersOf({ member }: HealthServices, segment: Bytes, unmet: readonly UnmetDemand[]): ServiceCaller[] {
   const reported = unmet.flatMap(({ callers }) => callersOut.safeParse(callers).data ?? []);
   const all = [...serviceRequestsOf(member.store).callersOf(segment), ...reported];
   return lastCallers(all.toSorted((a, b) => b.time - a.time));
@@ -156,7 +156,7 @@ function rankOf({ asked, cause }: DownService): number {
 }
 
 /** The demand at all members. This member's own comes last. */
-async function demandOf(services: V1Services, peers: PeerFacts): Promise<ReadonlyMap<Bytes, readonly UnmetDemand[]>> {
+async function demandOf(services: HealthServices, peers: PeerFacts): Promise<ReadonlyMap<Bytes, readonly UnmetDemand[]>> {
   const ofPeers = peers.flatMap((facts) => facts?.unmetDemand ?? []).filter(({ namespace }) => namespace === services.namespace);
   const bySegment = new Map<Bytes, readonly UnmetDemand[]>();
   for (const one of [...ofPeers, ...(await demandReviewOf(services).run())])

@@ -7,7 +7,7 @@ import { keysUnder, oneKey, readOf } from "../recipes/requests.ts";
 import type { KeyRange } from "../store/command.ts";
 import { isAppNamespace } from "../access/app-namespace.ts";
 import { hasKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 
 export const UNDECLARED_JOB = "it is missing, so messages wait: run jobs.sync from a release that defines this job, or delete the queue";
 
@@ -21,7 +21,7 @@ export const QUEUES_AT_ONCE = 50;
  * @param declared the queues of declared jobs. Only their sets are searched, because other queues need no target. In an app, the default
  * set is searched too, which has no declared job until its first sync.
  */
-export async function findUndeclaredJobs(services: V1Services, declared: readonly string[]): Promise<string[]> {
+export async function findUndeclaredJobs(services: HealthServices, declared: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   let count = 0;
   const prefixes = new Set(declared.flatMap((queue) => JOB_QUEUE.exec(queue)?.[1] ?? []));
@@ -36,7 +36,7 @@ export async function findUndeclaredJobs(services: V1Services, declared: readonl
 }
 
 /** Yields percent-encoded names. */
-export function* queuesUnder(services: V1Services, prefix: string): Generator<string> {
+export function* queuesUnder(services: HealthServices, prefix: string): Generator<string> {
   const all = keysUnder((QUEUES_PREFIX + prefix) as Bytes);
   for (let key = firstKey(services, all); key !== undefined;) {
     const slash = key.indexOf("/", QUEUES_PREFIX.length);
@@ -45,7 +45,7 @@ export function* queuesUnder(services: V1Services, prefix: string): Generator<st
   }
 }
 
-function isUnattended(services: V1Services, queue: string): boolean {
+function isUnattended(services: HealthServices, queue: string): boolean {
   const has = (range: KeyRange): boolean => hasKeys(services.member.store, range);
   const expired = dueIn(queue, STATE.inFlight, services.host);
   const inFlight = { ...keysUnder(queueKey(queue, STATE.inFlight)), key: expired.end };
@@ -53,6 +53,6 @@ function isUnattended(services: V1Services, queue: string): boolean {
   return [keysUnder(queueKey(queue, STATE.visible)), dueIn(queue, STATE.delayed, services.host), expired].some(has);
 }
 
-function firstKey({ member }: V1Services, range: KeyRange): Bytes | undefined {
+function firstKey({ member }: HealthServices, range: KeyRange): Bytes | undefined {
   return member.store.range(readOf(range, { limit: 1, keysOnly: true, skipCount: true })).kvs[0]?.key;
 }

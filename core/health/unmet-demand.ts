@@ -5,7 +5,7 @@ import { oneKey } from "../recipes/requests.ts";
 import { hasKeys } from "../replica/read-keys.ts";
 import { type Activity, isSustained } from "../access/activity.ts";
 import { serviceOfRange, serviceRequestsOf } from "./service-requests.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { recordKey } from "../leader/expiry-records.ts";
 import { ServiceLosses } from "./service-losses.ts";
 import { hasUsableInstance, instancesUnder } from "../leader/service-scans.ts";
@@ -19,7 +19,7 @@ const SERVICES_AT_ONCE = 50;
 export class DemandReview {
   /** The result of the last review. */
   unmet: readonly UnmetDemand[] = [];
-  readonly #services: V1Services;
+  readonly #services: HealthServices;
   readonly #losses = new ServiceLosses();
   /** The version of its keys at which a requested service had a usable instance. */
   readonly #usableAt = new WeakMap<Activity, number>();
@@ -28,7 +28,7 @@ export class DemandReview {
   /** The last update of the losses. It never rejects. */
   #updating: Promise<unknown> = Promise.resolve();
 
-  constructor(services: V1Services) {
+  constructor(services: HealthServices) {
     this.#services = services;
   }
 
@@ -90,6 +90,6 @@ export class DemandReview {
 const newReviewSlot = (): { review?: DemandReview } => ({});
 
 /** The reviews of a store, which its requests and its jobs share. */
-export function demandReviewOf(services: V1Services): DemandReview {
+export function demandReviewOf(services: HealthServices): DemandReview {
   return (services.member.store.locals.get(newReviewSlot).review ??= new DemandReview(services));
 }

@@ -2,11 +2,11 @@
 import { SHARED_FINDINGS_MAX, type UsageFacts } from "../replica/member-facts.ts";
 import { byUrgency, findSeenTokenProblems } from "../access/app-token-expiry.ts";
 import { refusedNames } from "../access/revoked-token-use.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { HealthServices } from "./services.ts";
 import { demandReviewOf } from "./unmet-demand.ts";
 
 /** @param stores the default store and all namespaces */
-export function usageFacts(stores: readonly V1Services[]): Required<UsageFacts> {
+export function usageFacts(stores: readonly HealthServices[]): Required<UsageFacts> {
   const demand = stores.flatMap((one) => demandReviewOf(one).unmet.map((unmet) => ({ ...unmet, namespace: one.namespace })));
   const tokens = stores.flatMap(({ member, namespace, wallMs }) =>
     findSeenTokenProblems(member.store, wallMs()).map((problem) => ({ ...problem, namespace })),

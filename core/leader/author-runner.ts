@@ -23,7 +23,7 @@ import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { Watcher } from "../store/watch/watcher.ts";
 import { isTokenRevoked } from "../access/revoked-tokens.ts";
 import { readKey, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { contextAs } from "./runner-context.ts";
 import { LeaderJob } from "./runner.ts";
 
@@ -33,7 +33,7 @@ const PAGE_KEYS = 200;
 const EVENTS_BYTES = 64 * 1024;
 
 export class AuthorJob extends LeaderJob {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #list: KeyRange;
   readonly #updater: AuthorUpdater;
   /** Of the list and of the revocations; none while the list is empty. */
@@ -41,7 +41,7 @@ export class AuthorJob extends LeaderJob {
   /** Revision at which the list was empty. */
   #emptyAt = 0;
 
-  constructor(services: V1Services, kind: keyof typeof LISTS) {
+  constructor(services: LeaderServices, kind: keyof typeof LISTS) {
     super(services, kind, LISTS[kind]);
     this.#services = services;
     this.#list = LISTS[kind];
@@ -102,7 +102,7 @@ export class AuthorJob extends LeaderJob {
 }
 
 /** Call this after each revocation. Writes that are refused for lack of space are left to the job. */
-export async function updateAuthors(services: V1Services): Promise<void> {
+export async function updateAuthors(services: LeaderServices): Promise<void> {
   try {
     for (const list of Object.values(LISTS)) await new AuthorUpdater(services, list).updateAll();
   } catch (error) {
@@ -111,12 +111,12 @@ export async function updateAuthors(services: V1Services): Promise<void> {
 }
 
 class AuthorUpdater {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #list: KeyRange;
   /** IDs of revoked tokens that are not marked everywhere yet. Their entries may expire before a full store accepts writes again. */
   readonly #revoked = new Set<string>();
 
-  constructor(services: V1Services, list: KeyRange) {
+  constructor(services: LeaderServices, list: KeyRange) {
     this.#services = services;
     this.#list = list;
   }

@@ -1,5 +1,5 @@
 /** Assembles the background jobs of one store, for every runtime. */
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { AuthorJob } from "./author-runner.ts";
 import { ExpiryJob } from "./expiry-runner.ts";
 import { HealthCheckJob, type ProgressStorage } from "./health-check-runner.ts";
@@ -41,7 +41,7 @@ export interface Jobs {
   problems(): JobProblem[];
 }
 
-export function createJobs(services: V1Services, { toleranceMs, hasChecks = true, checkProgress }: JobsOptions = {}): Jobs {
+export function createJobs(services: LeaderServices, { toleranceMs, hasChecks = true, checkProgress }: JobsOptions = {}): Jobs {
   const [push, subscriptions] = [new PushJob(services), new SubscriptionJob(services)];
   const checks = hasChecks ? [new HealthCheckJob(services, checkProgress)] : [];
   const authors = [new AuthorJob(services, "subscription"), new AuthorJob(services, "target")];

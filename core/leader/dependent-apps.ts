@@ -4,13 +4,13 @@ import { appUsersOf, isAppNamespace, serviceOfUser } from "../access/app-namespa
 import { liveOwnerTagsOf } from "../access/revoked-token-use.ts";
 import type { TokenOwner } from "../access/token-generations.ts";
 import { tagOf, usedTagOf } from "../access/token-owners.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { type UserRevocation, storesOfUser } from "./revoke-user.ts";
 import { hasJobOfToken } from "./token-jobs.ts";
 
 /** The member must be up to date. @throws QuorateError neededByApp */
 export async function checkNoAppDependsOn(
-  services: V1Services,
+  services: LeaderServices,
   name: string,
   reach: Pick<UserRevocation, "includesMainUser"> = {},
 ): Promise<void> {
@@ -24,7 +24,7 @@ export async function checkNoAppDependsOn(
   throw new QuorateError("failedPrecondition", "neededByApp", message);
 }
 
-async function dependentsIn(app: V1Services, owner: TokenOwner): Promise<string[]> {
+async function dependentsIn(app: LeaderServices, owner: TokenOwner): Promise<string[]> {
   const { store } = app.member;
   const tag = isAppNamespace(store.auth) ? await usedTagOf(store, owner) : undefined;
   if (tag === undefined) return [];

@@ -13,7 +13,7 @@ import type { LeaseId } from "../store/command.ts";
 import { someKeysOf } from "../store/lease/lease-keys.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
 import { readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { type ExpiryRecord, encodeRecord, parseRecord, recordKey, toExpired, withExpired } from "./expiry-records.ts";
 import { contextAs } from "./runner-context.ts";
 import { SERVICES, instanceAt, segmentOfInstance } from "./service-scans.ts";
@@ -32,11 +32,11 @@ type InstancesByRecord = Map<Bytes, ExpiredInstance[]>;
 
 /** Writes the records, as root. */
 export class ExpiryRecorder {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   /** Records that are proposed and not applied yet. The next expiry in the same service has to extend them. */
   readonly #pending = new Map<Bytes, ExpiryRecord>();
 
-  constructor(services: V1Services) {
+  constructor(services: LeaderServices) {
     this.#services = services;
   }
 

@@ -12,7 +12,7 @@ import { isInRange } from "../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { Watcher } from "../store/watch/watcher.ts";
 import { hasKeys, readKey, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { ExpiryRecorder } from "./expiry-recorder.ts";
 import { EXPIRY_RECORDS, type ExpiryRecord, RECORDS_MAX, encodeRecord, parseRecord, recordKey, segmentOfRecord } from "./expiry-records.ts";
 import { contextAs } from "./runner-context.ts";
@@ -27,7 +27,7 @@ const PAGE_KEYS = 100;
 const EVENTS_BYTES = 64 * 1024;
 
 export class ExpiryJob extends LeaderJob {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #recorder: ExpiryRecorder;
   readonly #unsubscribe: (() => void) | undefined;
   /** Of the records and of the instances; none while there is no record. */
@@ -37,7 +37,7 @@ export class ExpiryJob extends LeaderJob {
   /** When each record has to be reviewed although nothing has changed. */
   readonly #dueAtMs = new Map<Bytes, number>();
 
-  constructor(services: V1Services) {
+  constructor(services: LeaderServices) {
     super(services, "check", EXPIRY_RECORDS);
     this.#services = services;
     this.#recorder = new ExpiryRecorder(services);

@@ -19,7 +19,7 @@ import { LeaderJob } from "./runner.ts";
 import { contextAs } from "./runner-context.ts";
 import { SERVICES } from "./service-scans.ts";
 import { needsParsing, parsedKey, parsedStore } from "../recipes/registry/parsed-store.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 /** The service and the ID, as they are in the key. */
 const nameInstance = (key: Bytes): string => utf8Decode(key.slice(SERVICES.key.length) as Bytes);
@@ -32,13 +32,13 @@ export interface ProgressStorage {
 
 export class HealthCheckJob extends LeaderJob {
   readonly #storage: ProgressStorage | undefined;
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #checks: CheckScheduler;
   /** Revision up to which all instances are known. */
   #seen = 0;
   #isReading = false;
 
-  constructor(services: V1Services, storage?: ProgressStorage) {
+  constructor(services: LeaderServices, storage?: ProgressStorage) {
     super(services, "check", SERVICES);
     this.#storage = storage;
     this.#services = services;

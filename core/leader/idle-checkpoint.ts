@@ -10,7 +10,7 @@ import type { KeyRange, KeyValue, TxnRequest } from "../store/command.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import { readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 /** Writes within this time share a checkpoint. The timer keeps a Durable Object awake, which is billed. */
 const DELAY_MS = 100;
@@ -33,12 +33,12 @@ export function isCaughtUp(stored: KeyValue | undefined, revision: number): bool
 }
 
 export class IdleCheckpoint {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #write: (request: TxnRequest) => void;
   #pending: Pending | undefined;
   #writtenAtMs = -Infinity;
 
-  constructor(services: V1Services, write: (request: TxnRequest) => void) {
+  constructor(services: LeaderServices, write: (request: TxnRequest) => void) {
     this.#services = services;
     this.#write = write;
   }

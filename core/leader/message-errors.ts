@@ -16,8 +16,8 @@ import { ROOT } from "../store/auth/auth-store.ts";
 import type { KeyRange, Operation } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { hasKeys, readKey, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
-import { readableSecrets } from "../api/v1/operations/queues/target-fields.ts";
+import type { LeaderServices } from "./services.ts";
+import { readableSecrets } from "../access/target-secrets.ts";
 import { contextAs, memberOfAuthor, problemOfAuthor } from "./runner-context.ts";
 import type { Failure } from "./push-failure.ts";
 import { REPORT_GROUP } from "./subscription-messages.ts";
@@ -41,7 +41,7 @@ export function putErrorOp(queue: string, id: string, { error, response }: Failu
  * @param viewer the store with the caller's permissions
  */
 export function withErrors<M extends { readonly id: string }>(
-  { member }: V1Services,
+  { member }: LeaderServices,
   viewer: StoreView,
   queue: string,
   messages: readonly M[],
@@ -57,7 +57,7 @@ export function withErrors<M extends { readonly id: string }>(
  * Returns the body to push. The report of a dead letter gets its error here, if the target's author manages the dead letter's queue. In the
  * stored report, others could read it.
  */
-export function pushedBody(services: V1Services, { author }: TargetState, { body, group }: Message): Bytes {
+export function pushedBody(services: LeaderServices, { author }: TargetState, { body, group }: Message): Bytes {
   const report = group?.startsWith(REPORT_GROUP) ? objectIn(body) : undefined;
   const { type, queue, id } = report ?? {};
   if (type !== "message.dead" || typeof queue !== "string" || typeof id !== "string" || !isName(queue)) return body;
@@ -67,13 +67,13 @@ export function pushedBody(services: V1Services, { author }: TargetState, { body
 }
 
 /** Deletes the error of a message that has succeeded or was deleted. */
-export async function removeError(services: V1Services, queue: string, id: string): Promise<void> {
+export async function removeError(services: LeaderServices, queue: string, id: string): Promise<void> {
   const key = oneKey(messageErrorKey(queue, id));
   if (hasKeys(services.member.store, key)) await commit(contextAs(services, ROOT), txnOf([], [deleteOp(key)]));
 }
 
 /** Deletes the errors of a queue that has no messages. Consumers and direct deletions leave them behind. */
-export async function removeErrorsIfEmpty(services: V1Services, queue: string): Promise<void> {
+export async function removeErrorsIfEmpty(services: LeaderServices, queue: string): Promise<void> {
   const [{ store }, errors] = [services.member, messageErrors(queue)];
   if (!hasKeys(store, errors) || messageRanges(queue).some((range) => hasKeys(store, range))) return;
   const isUnchanged = { ...errors, target: "mod", operator: "less", value: store.revision + 1 } as const;
@@ -81,7 +81,7 @@ export async function removeErrorsIfEmpty(services: V1Services, queue: string): 
 }
 
 /** Deletes the errors whose messages are gone. It may read all keys of the queue. */
-export async function removeStaleErrors(services: V1Services, queue: string): Promise<void> {
+export async function removeStaleErrors(services: LeaderServices, queue: string): Promise<void> {
   await removeErrorsIfEmpty(services, queue);
   // At one revision, a message that changes its state cannot be missed.
   const options = { limit: PAGE_KEYS, keysOnly: true, revision: services.member.store.revision };

@@ -16,7 +16,7 @@ import { itemIn } from "../recipes/queues/queue-keys.ts";
 import type { Message } from "../recipes/queues/queue-take.ts";
 import { type Instance, type ServiceList, pickFrom } from "../recipes/registry/services.ts";
 import type { StoreView } from "../store/store-view.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { pushedBody } from "./message-errors.ts";
 import { contentTypesOf } from "./push-content-type.ts";
 import { type Exchange, type Failure, classifyReport, classifyStatus, parseReport } from "./push-failure.ts";
@@ -50,7 +50,7 @@ export interface AttemptResult {
 }
 
 /** Sends a message. */
-export async function attempt(services: V1Services, options: Attempt): Promise<AttemptResult> {
+export async function attempt(services: LeaderServices, options: Attempt): Promise<AttemptResult> {
   const { target, signer, message, timeoutMs, signal, onHeaders } = options;
   const { group } = message;
   const body = pushedBody(services, target, message);
@@ -73,7 +73,7 @@ export async function attempt(services: V1Services, options: Attempt): Promise<A
 }
 
 /** Asks the route of a job whether it could run it. No handler is called. */
-export async function checkRoute(services: V1Services, route: Route, signal: AbortSignal | undefined): Promise<AttemptResult> {
+export async function checkRoute(services: LeaderServices, route: Route, signal: AbortSignal | undefined): Promise<AttemptResult> {
   const id = `${CHECK_ID_PREFIX}${route.target.nonce}_${Math.floor(services.host.clockMs())}`;
   const exchange = await send(services, route, id, { headers: {}, body: EMPTY, timeoutMs: CHECK_TIMEOUT_MS, signal });
   const { result } = exchange;
@@ -91,7 +91,7 @@ function reportedError({ id, result }: Exchange): string | undefined {
 }
 
 /** `checkRoute` for background work, which shares the platform's connections. */
-export async function checkWithPermit(services: V1Services, route: Route, signal: AbortSignal | undefined): Promise<AttemptResult> {
+export async function checkWithPermit(services: LeaderServices, route: Route, signal: AbortSignal | undefined): Promise<AttemptResult> {
   const permits = await services.outbound!.reserve?.(connectionKey(route.target.settings), 1);
   try {
     return await checkRoute(services, route, signal);
@@ -106,7 +106,7 @@ export function connectionKey({ url, binding, service }: TargetSettings): string
 }
 
 async function send(
-  { outbound, host, wallMs, monotonicMs }: V1Services,
+  { outbound, host, wallMs, monotonicMs }: LeaderServices,
   { target, signer, access, instances }: Route,
   id: string,
   request: Omit<OutboundRequest, keyof Destination>,

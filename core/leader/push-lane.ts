@@ -37,7 +37,7 @@ import { commit } from "../recipes/retry.ts";
 import { objectIn } from "../recipes/stored.ts";
 import type { KeyValue } from "../store/command.ts";
 import { readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { contextOfAuthor } from "./runner-context.ts";
 import type { JobProblems } from "./runner-problems.ts";
 import { removeErrorsIfEmpty } from "./message-errors.ts";
@@ -62,7 +62,7 @@ const TIMER_MS_MAX = 60_000;
 
 /** What the lanes of a store share. */
 export interface LaneHost {
-  readonly services: V1Services;
+  readonly services: LeaderServices;
   /** For the state of targets. Messages are taken with the rights of the author. */
   readonly root: RecipeContext;
   readonly stats: PushStats;

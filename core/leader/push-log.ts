@@ -13,7 +13,7 @@ import { ROOT } from "../store/auth/auth-store.ts";
 import type { KeyValue, Operation } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { hasKeys, readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { contextAs } from "./runner-context.ts";
 
 /** Number of successes that are listed, and of failures. */
@@ -83,7 +83,7 @@ export function readAttempts(store: StoreView, { queue, nonce }: TargetState): A
 }
 
 /** Deletes the failures of a removed target, to which its manager has no direct access. */
-export async function removeFailures(services: V1Services, queue: string): Promise<void> {
+export async function removeFailures(services: LeaderServices, queue: string): Promise<void> {
   const ranges = [keysUnder(failuresPrefix(queue)), messageErrors(queue)];
   if (!ranges.some((range) => hasKeys(services.member.store, range))) return;
   await commit(

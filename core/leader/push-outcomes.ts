@@ -27,7 +27,7 @@ import { commit } from "../recipes/retry.ts";
 import { objectIn } from "../recipes/stored.ts";
 import type { KeyValue, Operation } from "../store/command.ts";
 import { readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { putErrorOp, removeError } from "./message-errors.ts";
 import type { AttemptResult } from "./push-attempt.ts";
 import type { Failure } from "./push-failure.ts";
@@ -69,7 +69,7 @@ interface Rejected {
 
 export class PushOutcomes {
   readonly #queue: string;
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #root: RecipeContext;
   readonly #successes: AttemptLog;
   readonly #failures: AttemptLog;
@@ -83,7 +83,7 @@ export class PushOutcomes {
   /** The revisions of outages that have ended, until their retries are released. */
   readonly #ended: Rejected[] = [];
 
-  constructor(queue: string, { services, root }: { readonly services: V1Services; readonly root: RecipeContext }) {
+  constructor(queue: string, { services, root }: { readonly services: LeaderServices; readonly root: RecipeContext }) {
     const { store } = services.member;
     this.#queue = queue;
     this.#services = services;

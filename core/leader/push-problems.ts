@@ -5,7 +5,7 @@ import type { TargetState } from "../recipes/push/target.ts";
 import { queueKey } from "../recipes/queues/queue-keys.ts";
 import { servicePrefix } from "../recipes/registry/services.ts";
 import { keysUnder, oneKey } from "../recipes/requests.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { problemOfAuthor } from "./runner-context.ts";
 import { persistentFailure, readHealth } from "./push-health.ts";
 import { readAttempts } from "./push-log.ts";
@@ -16,7 +16,10 @@ const LATE_FAILURE = "a run failed after it had acknowledged its message, and is
 const LATE_FAILURE_MS = { min: 3_600_000, max: 24 * 3_600_000 };
 
 /** Why a target has stopped or keeps failing, and since when it fails. `problem` is null if it works or is only paused. */
-export function diagnoseTarget(services: V1Services, target: TargetState): { problem: string | null; failingSince: number | undefined } {
+export function diagnoseTarget(
+  services: LeaderServices,
+  target: TargetState,
+): { problem: string | null; failingSince: number | undefined } {
   const { queue, settings, paused } = target;
   const stopped =
     pauseProblem(services.member.store) ?? target.problem ?? problemOfRights(services, target) ?? refusalOf(services, settings);
@@ -29,7 +32,7 @@ export function diagnoseTarget(services: V1Services, target: TargetState): { pro
 }
 
 /** Returns the time of the last recent failure that followed an acknowledgement. It leaves neither a retry nor a dead letter to report. */
-function findLateFailure({ member, host }: V1Services, target: TargetState): number | undefined {
+function findLateFailure({ member, host }: LeaderServices, target: TargetState): number | undefined {
   const nowMs = host.clockMs();
   if (target.lastError === null || nowMs - target.lastError.at >= LATE_FAILURE_MS.max) return undefined;
   const delivered = readAttempts(member.store, target).filter(({ outcome }) => outcome === "delivered");
@@ -38,14 +41,14 @@ function findLateFailure({ member, host }: V1Services, target: TargetState): num
 }
 
 /** Why the operator's settings do not allow a target. The instances of a service are checked with each attempt. */
-export function refusalOf({ outbound }: V1Services, settings: TargetSettings): string | undefined {
+export function refusalOf({ outbound }: LeaderServices, settings: TargetSettings): string | undefined {
   if (outbound === undefined) return "this store cannot send requests";
   const destination = fixedDestination(settings);
   return destination && outbound.refusal(destination);
 }
 
 /** Why the author may not run a target. The entries of a token are checked when it is used. */
-export function problemOfRights(services: V1Services, target: TargetState): string | undefined {
+export function problemOfRights(services: LeaderServices, target: TargetState): string | undefined {
   const { queue, settings, author } = target;
   const { auth } = services.member.store;
   const problem = problemOfAuthor(services, author);

@@ -19,7 +19,7 @@ import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../recipes/requests.
 import type { KeyValue, TxnRequest } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { readKey, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 /** The `consumer` of pushed messages. */
 export const CONSUMER = "push";
@@ -36,14 +36,14 @@ export interface Search {
 }
 
 /** Yields pages of matching keys, from this member's data. */
-async function* search(services: V1Services, state: TimedState, options: Search): AsyncGenerator<KeyValue[]> {
+async function* search(services: LeaderServices, state: TimedState, options: Search): AsyncGenerator<KeyValue[]> {
   const { queue, fromMs, toMs, matches } = options;
   const range = { key: queueKey(queue, state + timeDigits(fromMs)), end: queueKey(queue, state + timeDigits(toMs + 1)) };
   for await (const { kvs } of scanKeys(services, range, { limit: PAGE_KEYS, keysOnly: true })) yield kvs.filter(matches);
 }
 
 /** Returns the messages that were taken to be pushed, without their values. */
-export async function findPushed(services: V1Services, options: Search): Promise<Pick<KeyValue, "key" | "modRevision">[]> {
+export async function findPushed(services: LeaderServices, options: Search): Promise<Pick<KeyValue, "key" | "modRevision">[]> {
   const found = [];
   for await (const page of search(services, STATE.inFlight, options)) {
     for (const { key, modRevision } of page) {
@@ -61,7 +61,7 @@ export interface RetryKey extends Pick<KeyValue, "key" | "modRevision"> {
 }
 
 /** Yields pages of the messages that wait for a retry, without reading their bodies. */
-export async function* findRetryKeys(services: V1Services, options: Search): AsyncGenerator<RetryKey[], undefined> {
+export async function* findRetryKeys(services: LeaderServices, options: Search): AsyncGenerator<RetryKey[], undefined> {
   for (const state of [STATE.delayed, STATE.inFlight]) {
     for await (const page of search(services, state, options))
       yield page.map((kv) => retryAt(services.member.store, options.queue, kv)).filter((retry) => retry !== undefined);
@@ -91,7 +91,7 @@ export interface WaitingRetry {
  * Yields the messages that wait for a retry.
  * @param isFree whether a release takes back the last delivery
  */
-export async function* findRetries(services: V1Services, options: Search, isFree: boolean): AsyncGenerator<WaitingRetry, undefined> {
+export async function* findRetries(services: LeaderServices, options: Search, isFree: boolean): AsyncGenerator<WaitingRetry, undefined> {
   const { queue } = options;
   for await (const page of findRetryKeys(services, options)) {
     for (const { key, modRevision, item, dueMs } of page) {

@@ -15,7 +15,7 @@ import type { KeyValue } from "../store/command.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { WatchEvent, Watcher } from "../store/watch/watcher.ts";
 import { hasKeys, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { AwaitedGroups, readAwaitedGroup } from "./awaited-groups.ts";
 import { contextAs } from "./runner-context.ts";
 import { LeaderJob, earliest } from "./runner.ts";
@@ -30,7 +30,7 @@ const REVISIONS_PER_TARGET = 16;
 
 export class PushJob extends LeaderJob {
   readonly stats: PushStats = new PushStats();
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #laneHost: Omit<LaneHost, "onGone">;
   /** By the name of the queue. */
   readonly #lanes = new Map<string, PushLane>();
@@ -44,7 +44,7 @@ export class PushJob extends LeaderJob {
   #emptyAt = 0;
   #authRevision = 0;
 
-  constructor(services: V1Services) {
+  constructor(services: LeaderServices) {
     super(services, "target", SECRETS);
     this.#services = services;
     this.#laneHost = {

@@ -10,7 +10,7 @@ import type { Command, KeyRange, Operation } from "../store/command.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
 import type { Content, ReadVersion } from "../store/mvcc/version.ts";
 import { SCHEDULES } from "../access/schedule-author.ts";
-import { DEFAULT_NAMESPACE } from "../api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../store/default-namespace.ts";
 import { PAUSED_KEY, RESTORED_REVISION_KEY, RESUME_COMMAND } from "./restore-keys.ts";
 
 /** Includes every key that `planRestoredJobs` needs. */

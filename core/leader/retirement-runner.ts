@@ -8,7 +8,7 @@ import { isInRange } from "../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { Watcher } from "../store/watch/watcher.ts";
 import { hasKeys, readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { parseRecord, recordKey } from "./expiry-records.ts";
 import { contextAs } from "./runner-context.ts";
 import { LeaderJob } from "./runner.ts";
@@ -20,13 +20,13 @@ const EVENTS_BYTES = 64 * 1024;
 const KEYS_AT_ONCE = 100;
 
 export class RetirementJob extends LeaderJob {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   /** Of the retirements and of the instances; none while no service is retired. */
   #watchers: readonly Watcher[] = [];
   /** Revision at which no service was retired. */
   #emptyAt = 0;
 
-  constructor(services: V1Services) {
+  constructor(services: LeaderServices) {
     super(services, "check", RETIREMENTS);
     this.#services = services;
   }

@@ -5,7 +5,7 @@ import { ROOT } from "../store/auth/auth-store.ts";
 import { appUsersOf } from "../access/app-namespace.ts";
 import { endSelfIssued, revokeGenerations, updateGenerations } from "../access/token-generations.ts";
 import { revokeOwner, usedTagOf } from "../access/token-owners.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { updateAuthors } from "./author-runner.ts";
 import { contextAs } from "./runner-context.ts";
 import { stopRevokedSchedules } from "./schedule-runner.ts";
@@ -19,7 +19,7 @@ export interface UserRevocation {
 }
 
 interface StoreOfUser {
-  readonly target: V1Services;
+  readonly target: LeaderServices;
   /** Whether the user belongs to the default store, and this is a namespace. */
   readonly isOfMain: boolean;
 }
@@ -29,7 +29,7 @@ interface StoreOfUser {
  * @returns whether the user had obtained tokens for others
  * @throws QuorateError with the names of the stores that have failed
  */
-export async function revokeUserTokens(services: V1Services, name: string, revocation: UserRevocation): Promise<boolean> {
+export async function revokeUserTokens(services: LeaderServices, name: string, revocation: UserRevocation): Promise<boolean> {
   let wasOwner = false;
   await endInEach(storesOfUser(services, revocation), name, async ({ target, isOfMain }) => {
     const context = contextAs(target, ROOT);
@@ -46,7 +46,7 @@ export async function revokeUserTokens(services: V1Services, name: string, revoc
  * Ends the tokens that a user has made for themselves, also as the root of an app. As in etcd, a store without tokens is not written.
  * @throws QuorateError with the names of the stores that have failed
  */
-export function endTokensOfPassword(services: V1Services, name: string): Promise<void> {
+export function endTokensOfPassword(services: LeaderServices, name: string): Promise<void> {
   const endIn = async ({ target, isOfMain }: StoreOfUser): Promise<void> => {
     const { store } = target.member;
     // The tokens that releases before 0.5 have issued to apps name no owner, and would count as the user's own.
@@ -61,7 +61,7 @@ export function endTokensOfPassword(services: V1Services, name: string): Promise
 }
 
 /** The stores in which a user can have obtained tokens. */
-export function storesOfUser(services: V1Services, { includesMainUser }: Pick<UserRevocation, "includesMainUser"> = {}): StoreOfUser[] {
+export function storesOfUser(services: LeaderServices, { includesMainUser }: Pick<UserRevocation, "includesMainUser"> = {}): StoreOfUser[] {
   const namespaces = includesMainUser === true ? [services] : (services.namespaceServices?.() ?? []);
   return [{ target: services, isOfMain: false }, ...namespaces.map((target) => ({ target, isOfMain: true }))];
 }
@@ -83,12 +83,12 @@ async function endInEach(stores: readonly StoreOfUser[], name: string, endIn: (s
 }
 
 /** Revokes the tokens of a deleted user, so that a new user of that name inherits none. As in etcd, a store without tokens is not written. */
-export function revokeDeletedUser(services: V1Services, name: string): Promise<boolean> {
+export function revokeDeletedUser(services: LeaderServices, name: string): Promise<boolean> {
   return afterWrite(() => revokeUserTokens(services, name, { includesOwn: services.member.store.auth.tokenKey !== null }));
 }
 
 /** Stores in each schedule, target and subscription of a revoked token that it has stopped. */
-export async function stopRevokedJobs(services: V1Services): Promise<void> {
+export async function stopRevokedJobs(services: LeaderServices): Promise<void> {
   await updateAuthors(services);
   await stopRevokedSchedules(services);
 }

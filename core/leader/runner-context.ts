@@ -6,20 +6,15 @@ import { Scope } from "../tokens/scope.ts";
 import { AuthorisedMember } from "../access/authorised-member.ts";
 import type { Caller } from "../access/caller.ts";
 import { isTokenRevoked } from "../access/revoked-tokens.ts";
-import { MemberStore } from "../api/member-store.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 /** The `problem` of a target, a subscription or a schedule. */
 export const TOKEN_REVOKED =
   "the token with which it was declared has been revoked, or is from before a restore of the namespace: declare it again";
 
 /** The store with the permissions of a user. @param more the rest of the caller */
-export function contextAs(
-  services: V1Services,
-  user: string,
-  more?: Omit<Caller, "user">,
-): RecipeContext & { readonly store: MemberStore } {
-  return { store: new MemberStore(new AuthorisedMember(services.member, { ...more, user }), services), host: services.host };
+export function contextAs(services: LeaderServices, user: string, more?: Omit<Caller, "user">): RecipeContext {
+  return { store: services.storeFor(new AuthorisedMember(services.member, { ...more, user })), host: services.host };
 }
 
 /**
@@ -27,14 +22,12 @@ export function contextAs(
  * call this again for each batch of work.
  * @throws QuorateError permissionDenied, with a message that can be shown as the `problem`
  */
-export function contextOfAuthor(services: V1Services, author: Author): RecipeContext {
-  const store = new MemberStore(memberOfAuthor(services, author), services);
-  store.nameCaller = () => ({ kind: "job", user: author.by || undefined });
-  return { store, host: services.host };
+export function contextOfAuthor(services: LeaderServices, author: Author): RecipeContext {
+  return { store: services.storeFor(memberOfAuthor(services, author), author), host: services.host };
 }
 
 /** The member behind `contextOfAuthor`, for local reads. @throws QuorateError permissionDenied */
-export function memberOfAuthor(services: V1Services, author: Author): AuthorisedMember {
+export function memberOfAuthor(services: LeaderServices, author: Author): AuthorisedMember {
   const problem = problemOfAuthor(services, author);
   if (problem !== undefined) throw new QuorateError("permissionDenied", "permissionDenied", problem);
   const { by: user = "", token } = author;
@@ -43,7 +36,7 @@ export function memberOfAuthor(services: V1Services, author: Author): Authorised
 }
 
 /** Why an author has no rights at all; undefined if the user and the token are valid. */
-export function problemOfAuthor({ member: { store }, wallMs }: V1Services, { by, token }: Author): string | undefined {
+export function problemOfAuthor({ member: { store }, wallMs }: LeaderServices, { by, token }: Author): string | undefined {
   const { auth } = store;
   if (auth.enabled && by === undefined) return "it was declared before authentication was enabled: declare it again";
   if (auth.enabled && auth.user(by!) === undefined) return `its author ${by} no longer exists: declare it again`;

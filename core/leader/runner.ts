@@ -7,7 +7,7 @@ import { readOf } from "../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../store/command.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import { hasKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { type JobKind, JobProblems } from "./runner-problems.ts";
 import { areJobsPaused } from "./restore-keys.ts";
 
@@ -30,7 +30,7 @@ type JobState = "stopped" | "inactive" | "paused" | "running";
 
 export abstract class LeaderJob {
   readonly problems: JobProblems;
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #declarations: KeyRange;
   readonly #stopping = new AbortController();
   /** Everything that is in progress. None rejects. */
@@ -48,7 +48,7 @@ export abstract class LeaderJob {
   #endWait: (() => void) | undefined;
 
   /** @param declarations the keys without which the job has nothing to do */
-  constructor(services: V1Services, kind: JobKind, declarations: KeyRange) {
+  constructor(services: LeaderServices, kind: JobKind, declarations: KeyRange) {
     this.#services = services;
     this.#declarations = declarations;
     this.problems = new JobProblems(services, kind);

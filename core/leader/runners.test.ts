@@ -18,7 +18,8 @@ import { MemberStore } from "../api/member-store.ts";
 import { HealthCheckJob } from "./health-check-runner.ts";
 import { contextAs } from "./runner-context.ts";
 import { LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "./schedule-runner.ts";
-import type { V1Services, JobRefusal } from "../api/v1/framework/services.ts";
+import type { V1Services } from "../api/v1/framework/services.ts";
+import type { JobRefusal } from "./services.ts";
 import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 const EVERY: Schedule = { everyMs: 1_000, queue: "q", body: "tick", catchUp: "one" };

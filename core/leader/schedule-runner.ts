@@ -31,7 +31,7 @@ import { TOKEN_REVOKED, contextAs } from "./runner-context.ts";
 import { LeaderJob, earliest } from "./runner.ts";
 import { isDeadLetter, isQueueFull, problemOfRuns, readMaxLength } from "./schedule-state.ts";
 import { changesAfter } from "../replica/recent-changes.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 const QUEUES = keysUnder("/quorate/queues/" as Bytes);
 /** A database is searched this far back for dead letters. One that is not noticed is recorded with the next run of its schedule. */
@@ -42,7 +42,7 @@ const KEYS_READ_SINGLY_MAX = 100;
 export const LATE_TIMER_TOLERANCE_MS = 90_000;
 
 export class ScheduleJob extends LeaderJob {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #context: RecipeContext;
   /** When the next schedule is due; null if nothing is due until a schedule is written. */
   #nextAtMs: number | null = 0;
@@ -63,7 +63,7 @@ export class ScheduleJob extends LeaderJob {
   readonly #toleranceMs: number | undefined;
 
   /** @param options.toleranceMs see `FireOptions` */
-  constructor(services: V1Services, { toleranceMs }: { readonly toleranceMs?: number | undefined } = {}) {
+  constructor(services: LeaderServices, { toleranceMs }: { readonly toleranceMs?: number | undefined } = {}) {
     super(services, "schedule", SCHEDULES);
     this.#services = services;
     this.#toleranceMs = toleranceMs;
@@ -233,7 +233,7 @@ export class ScheduleJob extends LeaderJob {
  * Stops the schedules of revoked tokens. Call this after each revocation: its entry in the list may have expired by their next run. One that
  * is written at the same time is stopped by the job, which looks at every schedule that changes.
  */
-export function stopRevokedSchedules(services: V1Services): Promise<void> {
+export function stopRevokedSchedules(services: LeaderServices): Promise<void> {
   return stopSchedules(contextAs(services, ROOT), {
     problemOf: (schedule) => (hasRevokedToken(services, schedule) ? TOKEN_REVOKED : undefined),
     onStopped: ({ name, by }) => services.onJobRefused?.({ job: "schedule", subject: name, user: by, error: errTokenRevoked() }),
@@ -242,7 +242,7 @@ export function stopRevokedSchedules(services: V1Services): Promise<void> {
 
 const isDeadRun = (key: Bytes): boolean => isInRange(key, QUEUES) && isScheduledMessage(key) && isDeadKey(key);
 
-function hasRevokedToken({ member }: V1Services, { token, by }: ScheduleState): boolean {
+function hasRevokedToken({ member }: LeaderServices, { token, by }: ScheduleState): boolean {
   return token !== undefined && isTokenRevoked(member.store, token, token.user ?? by);
 }
 

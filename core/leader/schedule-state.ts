@@ -23,7 +23,7 @@ import type { ScheduleState } from "../recipes/queues/schedule.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { hasKeys, readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { problemOfAuthor } from "./runner-context.ts";
 import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
@@ -64,7 +64,7 @@ export const isDeadLetter = (store: StoreView, queue: string, { id }: StoredRun)
   id !== undefined && hasKeyUnder(store, queueKey(queue, STATE.dead + itemPrefix(id)));
 
 /** What has become of a run's message, whether it is pushed or taken. */
-export function readOutcome({ member: { store }, host }: V1Services, queue: string, run: StoredRun): (typeof RUN_OUTCOMES)[number] {
+export function readOutcome({ member: { store }, host }: LeaderServices, queue: string, run: StoredRun): (typeof RUN_OUTCOMES)[number] {
   if (run.outcome !== undefined || run.id === undefined || !isName(queue)) return run.outcome ?? "unknown";
   if (isDeadLetter(store, queue, run)) return "failed";
   if (hasKeyUnder(store, queueKey(queue, visiblePrefix(PRIORITY_DEFAULT) + itemPrefix(run.id)))) return "queued";
@@ -91,7 +91,7 @@ export function isQueueFull(store: StoreView, queue: string): boolean {
 }
 
 /** Why a schedule has stopped, is blocked or has failed, apart from its target; null if it works or is paused. */
-export function problemOfRuns(services: V1Services, schedule: ScheduleState): string | null {
+export function problemOfRuns(services: LeaderServices, schedule: ScheduleState): string | null {
   const { queue, problem, paused, nextAtMs, runs = [] } = schedule;
   if (problem !== null || paused === true || !isName(queue)) return problem ?? null;
   const { store } = services.member;
@@ -108,7 +108,7 @@ export function problemOfRuns(services: V1Services, schedule: ScheduleState): st
  * The `problem` of the API, which includes that of the queue's target.
  * @param mayReadTarget whether the text of the target's problem may be shown
  */
-export function problemOfSchedule(services: V1Services, schedule: ScheduleState, mayReadTarget = (): boolean => true): string | null {
+export function problemOfSchedule(services: LeaderServices, schedule: ScheduleState, mayReadTarget = (): boolean => true): string | null {
   const { queue, paused } = schedule;
   const problem = pauseProblem(services.member.store) ?? schedule.problem;
   if (problem !== null || paused === true || !isName(queue)) return problem ?? null;

@@ -9,9 +9,9 @@ import { keysUnder } from "../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { hasKeys, readKey, readPage, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { EXPIRY_RECORDS, type ExpiryRecord, parseRecord, segmentOfRecord } from "./expiry-records.ts";
-import { cached } from "../health/failure-scans.ts";
+import { cached } from "./scan-cache.ts";
 import { REQUIREMENTS, RETIREMENTS, minOf, readStatements } from "./service-statements.ts";
 
 /** The keys of all services. */
@@ -64,7 +64,7 @@ export function incarnationOf(store: Pick<StoreView, "range">, segment: Bytes, i
 
 /** Whether a pick would find an instance. @param isIgnored selects instances that do not count */
 export async function hasUsableInstance(
-  services: V1Services,
+  services: LeaderServices,
   segment: Bytes,
   isIgnored: (id: string, incarnation: number) => boolean,
 ): Promise<boolean> {
@@ -74,7 +74,7 @@ export async function hasUsableInstance(
 
 /** Counts the instances of a service that meet a condition. @param max the count at which it stops */
 export async function countInstances(
-  services: V1Services,
+  services: LeaderServices,
   segment: Bytes,
   counts: (instance: Instance) => boolean,
   max: number,
@@ -90,7 +90,7 @@ export async function countInstances(
 }
 
 /** The records by the segment of their service, without the instances that are registered again. */
-export async function readExpiries(services: V1Services): Promise<ReadonlyMap<Bytes, ExpiryRecord>> {
+export async function readExpiries(services: LeaderServices): Promise<ReadonlyMap<Bytes, ExpiryRecord>> {
   const { store } = services.member;
   const records = new Map<Bytes, ExpiryRecord>();
   for await (const { kvs } of scanKeys(services, EXPIRY_RECORDS, { limit: PAGE_KEYS })) {
@@ -104,7 +104,7 @@ export async function readExpiries(services: V1Services): Promise<ReadonlyMap<By
 }
 
 /** Reads the state of all services. */
-export function scanServices(services: V1Services): Promise<ServiceScan> {
+export function scanServices(services: LeaderServices): Promise<ServiceScan> {
   const { store } = services.member;
   // A scan yields first, which would put a scrape of the metrics behind all queued reads.
   if (![SERVICES, EXPIRY_RECORDS, REQUIREMENTS, RETIREMENTS].some((range) => hasKeys(store, range)))
@@ -124,7 +124,7 @@ export function scanServices(services: V1Services): Promise<ServiceScan> {
   });
 }
 
-async function readRequirements(services: V1Services): Promise<Map<Bytes, Requirement>> {
+async function readRequirements(services: LeaderServices): Promise<Map<Bytes, Requirement>> {
   const found = new Map<Bytes, Requirement>();
   for (const [segment, kv] of await readStatements(services, REQUIREMENTS)) {
     const min = minOf(kv);
@@ -135,7 +135,7 @@ async function readRequirements(services: V1Services): Promise<Map<Bytes, Requir
   return found;
 }
 
-async function scanInstances({ member, scheduler }: V1Services): Promise<Map<Bytes, Registered[]>> {
+async function scanInstances({ member, scheduler }: LeaderServices): Promise<Map<Bytes, Registered[]>> {
   const found = new Map<Bytes, Registered[]>();
   const isDecided = (segment: Bytes): boolean => found.get(segment)?.slice(-1).some(isUsable) === true;
   for (let rest = SERVICES; ; await scheduler.pause()) {

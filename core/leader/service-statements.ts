@@ -13,7 +13,7 @@ import { keysUnder } from "../recipes/requests.ts";
 import { objectIn } from "../recipes/stored.ts";
 import type { KeyRange, KeyValue } from "../store/command.ts";
 import { scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 /** The keys of all requirements. */
 export const REQUIREMENTS: KeyRange = keysUnder(kindPrefix("required-services"));
@@ -38,7 +38,7 @@ export const encodeRequirement = (min: number): Bytes => utf8Encode(JSON.stringi
 export const minOf = ({ value }: KeyValue): number | undefined => requirementIn.safeParse(objectIn(value)).data?.min;
 
 /** Reads the keys of `REQUIREMENTS` or `RETIREMENTS`, by the segment of their service. */
-export async function readStatements(services: V1Services, range: KeyRange): Promise<ReadonlyMap<Bytes, KeyValue>> {
+export async function readStatements(services: LeaderServices, range: KeyRange): Promise<ReadonlyMap<Bytes, KeyValue>> {
   const found = new Map<Bytes, KeyValue>();
   for await (const { kvs } of scanKeys(services, range, { limit: PAGE_KEYS })) {
     for (const kv of kvs) {

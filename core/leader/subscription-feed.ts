@@ -26,8 +26,7 @@ import type { Compare, KeyRange, Operation } from "../store/command.ts";
 import type { Watcher } from "../store/watch/watcher.ts";
 import { AuthorisedMember } from "../access/authorised-member.ts";
 import { readKey } from "../replica/read-keys.ts";
-import { MemberStore } from "../api/member-store.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { readBacklog } from "./subscription-backlog.ts";
 import { type PendingMessage, bodyOf, groupOf, messagesOf, resetAt } from "./subscription-messages.ts";
 import { permissionProblem } from "./subscription-state.ts";
@@ -50,7 +49,7 @@ export interface FeedListener {
 
 export class SubscriptionFeed {
   readonly subscription: Subscription;
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   readonly #listener: FeedListener;
   /** May be ahead of the stored cursor, by revisions without messages. */
   #position: Position;
@@ -66,7 +65,7 @@ export class SubscriptionFeed {
   #readTo = 0;
   #isIdle = false;
 
-  constructor(services: V1Services, subscription: Subscription, checkpoint: Checkpoint, listener: FeedListener) {
+  constructor(services: LeaderServices, subscription: Subscription, checkpoint: Checkpoint, listener: FeedListener) {
     this.#services = services;
     this.subscription = subscription;
     this.#listener = listener;
@@ -285,6 +284,6 @@ export class SubscriptionFeed {
   #context(): RecipeContext {
     const { member, host } = this.#services;
     const caller = { user: ROOT, revision: member.store.auth.revision };
-    return { store: new MemberStore(new AuthorisedMember(member, caller), this.#services), host };
+    return { store: this.#services.storeFor(new AuthorisedMember(member, caller)), host };
   }
 }

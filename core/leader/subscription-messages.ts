@@ -22,7 +22,7 @@ import { objectIn } from "../recipes/stored.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { WatchEvent } from "../store/watch/watcher.ts";
-import { bytesToJson } from "../api/v1/framework/wire.ts";
+import { bytesToJson } from "../values/bytes-to-json.ts";
 
 /** More changes of a configuration in one revision are split into several messages. */
 const CHANGES_MAX = 200;

@@ -26,7 +26,7 @@ import type { RevisionRecord } from "../store/version-store-port.ts";
 import { RangeIndex } from "../store/watch/range-index.ts";
 import type { Watcher } from "../store/watch/watcher.ts";
 import { readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { IdleCheckpoint, isCaughtUp } from "./idle-checkpoint.ts";
 import { contextAs } from "./runner-context.ts";
 import { LeaderJob, earliest } from "./runner.ts";
@@ -50,7 +50,7 @@ export interface SubscriptionStats {
 }
 
 export class SubscriptionJob extends LeaderJob {
-  readonly #services: V1Services;
+  readonly #services: LeaderServices;
   /** Watches the declarations; undefined while the job is not started. */
   #declarations: Watcher | undefined;
   /** By the key of the declaration. */
@@ -78,7 +78,7 @@ export class SubscriptionJob extends LeaderJob {
   #messages = 0;
   #resets = 0;
 
-  constructor(services: V1Services) {
+  constructor(services: LeaderServices) {
     super(services, "subscription", SUBSCRIPTIONS);
     this.#services = services;
     this.#idleCheckpoint = new IdleCheckpoint(services, (request) => this.track(this.#write(request)));

@@ -16,7 +16,7 @@ import type { KeyRange } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { Scope } from "../tokens/scope.ts";
 import { readKey } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 import { problemOfAuthor } from "./runner-context.ts";
 import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
@@ -34,12 +34,12 @@ export function needsOf({ source, queue }: Pick<Subscription, "source" | "queue"
  * Why a subscription adds no messages, or why its target does not deliver them; null if both work.
  * @param mayReadTarget whether the text of the target's problem may be shown
  */
-export function problemOfSubscription(services: V1Services, subscription: Subscription, mayReadTarget: boolean): string | null {
+export function problemOfSubscription(services: LeaderServices, subscription: Subscription, mayReadTarget: boolean): string | null {
   return pauseProblem(services.member.store) ?? feedProblem(services, subscription) ?? targetProblem(services, subscription, mayReadTarget);
 }
 
 /** Why a subscription adds no messages; null if it does. */
-export function feedProblem(services: V1Services, subscription: Subscription): string | null {
+export function feedProblem(services: LeaderServices, subscription: Subscription): string | null {
   const { store } = services.member;
   const { problem } = cursorOf(subscription, readKey(store, cursorKey(subscription.name)), checkpointIn(undefined));
   // A full store could not record that it is full.
@@ -48,14 +48,14 @@ export function feedProblem(services: V1Services, subscription: Subscription): s
 }
 
 /** Why the target of a subscription does not deliver; null if it does, or if there is none. */
-export function targetProblem(services: V1Services, { queue }: Pick<Subscription, "queue">, mayReadTarget: boolean): string | null {
+export function targetProblem(services: LeaderServices, { queue }: Pick<Subscription, "queue">, mayReadTarget: boolean): string | null {
   const target = targetIn(queue, services.member.store.range(readOf(targetKeys(queue))).kvs);
   const problem = target && diagnoseTarget(services, target).problem;
   return problem ? `its target has a problem${mayReadTarget ? `: ${problem}` : ""}` : null;
 }
 
 /** Why a subscription may not run; null if it may. */
-export function permissionProblem(services: V1Services, subscription: Subscription): string | null {
+export function permissionProblem(services: LeaderServices, subscription: Subscription): string | null {
   const { auth } = services.member.store;
   const { by = "", token } = subscription.author;
   const problem = problemOfAuthor(services, subscription.author);

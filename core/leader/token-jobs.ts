@@ -4,12 +4,15 @@ import { SECRETS, queueOfSecrets, targetKey } from "../recipes/push/target-keys.
 import { objectIn } from "../recipes/stored.ts";
 import { SCHEDULES } from "../access/schedule-author.ts";
 import { readKey, scanKeys } from "../replica/read-keys.ts";
-import type { V1Services } from "../api/v1/framework/services.ts";
+import type { LeaderServices } from "./services.ts";
 
 const PAGE_KEYS = 200;
 
 /** Whether a target, a schedule or a subscription was declared with a matching token. */
-export async function hasJobOfToken(services: V1Services, matches: (token: { id: string; revoked: boolean }) => boolean): Promise<boolean> {
+export async function hasJobOfToken(
+  services: LeaderServices,
+  matches: (token: { id: string; revoked: boolean }) => boolean,
+): Promise<boolean> {
   const { store } = services.member;
   if (store.auth.tokenKey === null) return false;
   for (const list of [SECRETS, SCHEDULES, SUBSCRIPTIONS]) {

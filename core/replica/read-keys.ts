@@ -4,6 +4,7 @@ import { oneKey, readOf } from "../recipes/requests.ts";
 import type { KeyRange, KeyValue, RangeRequest, RangeResult } from "../store/command.ts";
 import { ReadBudget } from "../store/mvcc/read-budget.ts";
 import type { StoreView } from "../store/store-view.ts";
+import { isQuorateError } from "../errors.ts";
 
 type Readable = Pick<StoreView, "range">;
 
@@ -36,5 +37,15 @@ export async function* scanKeys(
     yield page;
     if (!page.more) return;
     rest = { ...rest, key: successor(page.kvs.at(-1)!.key) };
+  }
+}
+
+/** When a revision was written. @returns undefined if that is no longer known */
+export function writtenAt(store: Pick<StoreView, "origin">, of: number): number | undefined {
+  try {
+    return store.origin(of).time || undefined; // 0: imported from etcd
+  } catch (error) {
+    if (isQuorateError(error) && error.reason === "compacted") return undefined;
+    throw error;
   }
 }

@@ -1,5 +1,5 @@
 /** Points a user to the namespaces when a command finds nothing in the default store, because apps keep their data in namespaces. */
-import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../../core/store/default-namespace.ts";
 import { printError } from "../visible-text.ts";
 import type { Cluster } from "../connection/cluster.ts";
 import { listNamespaces } from "../connection/namespaces.ts";

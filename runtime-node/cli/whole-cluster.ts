@@ -3,7 +3,7 @@
  * namespaces they have to cover those too, or say that they do not. The path `/ns/default` asks for the default store alone.
  */
 import type { ListedNamespace } from "../../core/api/admin/namespace-admin.ts";
-import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../../core/store/default-namespace.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { printError } from "../visible-text.ts";

@@ -282,7 +282,7 @@ export function urlOf(endpoint: string, secure: boolean): string {
 export async function withPassword(settings: ClientSettings): Promise<ClientSettings> {
   const { login } = settings;
   if (login === undefined || login.password !== undefined) return settings;
-  const { promptPasswords } = await import("../cli/commands/auth/password.ts");
+  const { promptPasswords } = await import("./password-prompt.ts");
   const otherwise = login.withoutTerminal ?? `the user ${login.name} requires a password`;
   const [password] = await promptPasswords([`Password of ${login.name}`], otherwise);
   return { ...settings, login: { name: login.name, password: password! } };

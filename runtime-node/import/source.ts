@@ -2,7 +2,10 @@
 
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { SavedState } from "../snapshot/saved-state.ts";
-import type { Users } from "../cli/import/put-users.ts";
+import type { AuthView } from "../../core/store/auth/auth-store.ts";
+
+/** The users and roles of a source. */
+export type Users = Pick<AuthView, "userNames" | "user" | "roleNames" | "role">;
 
 /** Key and value in base64, as in the JSON gateway. */
 export interface Pair {

@@ -1,7 +1,7 @@
 /** `/metrics` on client addresses. As in etcd, it needs no credentials, so only administrators see the names of apps, services and files. */
 import type { Authenticator } from "../../core/access/authenticator.ts";
 import { checkAdmin } from "../../core/access/authorised-member.ts";
-import type { Credentials } from "../../core/api/http/exchange.ts";
+import type { Credentials } from "../../core/access/credentials.ts";
 import type { Metrics } from "../../core/api/metrics-port.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import type { Member } from "../../core/replica/member.ts";

@@ -1,5 +1,5 @@
 /** What becomes of the jobs and tokens of all stores when a whole cluster is restored. */
-import { DEFAULT_NAMESPACE } from "../../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../../core/store/default-namespace.ts";
 import { RECIPE_KEYS, describeJobs, planRestoredJobs, restoreCommandOf } from "../../core/leader/restored-jobs.ts";
 import type { Command, CommandBody } from "../../core/store/command.ts";
 import { restoredKey } from "../../core/tokens/restored-key.ts";

@@ -2,11 +2,11 @@
  * Determines the namespace of a request from, in this order: the path `/ns/NAME/…`, the header `Quorate-Namespace`, the host name
  * `NAME.SUFFIX`. Otherwise, it is `default`.
  */
+import { DEFAULT_NAMESPACE } from "../../store/default-namespace.ts";
 
 export const NAMESPACE_HEADER = "quorate-namespace";
 /** In a response: the name of its namespace, if that came into existence while the request was served. */
 export const CREATED_HEADER = "quorate-namespace-created";
-export const DEFAULT_NAMESPACE = "default";
 const PATH_PREFIX = "/ns/";
 /** The format of a host name label, so that every namespace can be addressed in all three ways. */
 const NAME = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;

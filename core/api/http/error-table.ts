@@ -4,7 +4,7 @@
  */
 import type { ErrorReason } from "../../error-reasons.ts";
 import { type ErrorCode, QuorateError, isQuorateError } from "../../errors.ts";
-import type { Credentials, RequestSource } from "./exchange.ts";
+import type { Credentials, RequestSource } from "../../access/credentials.ts";
 
 /** After an error with one of these reasons, a write may have had its effect. After all others, nothing was changed. */
 const UNKNOWN: ReadonlySet<ErrorReason> = new Set<ErrorReason>([

@@ -9,14 +9,8 @@
 import { EMPTY } from "../../bytes/bytes.ts";
 import { type QuorateError, isQuorateError } from "../../errors.ts";
 import type { Access } from "./access.ts";
-import {
-  CREATED_HEADER,
-  DEFAULT_NAMESPACE,
-  NAMESPACE_HEADER,
-  type NamespaceRules,
-  chooseNamespace,
-  withoutNamespace,
-} from "./choose-namespace.ts";
+import { CREATED_HEADER, NAMESPACE_HEADER, type NamespaceRules, chooseNamespace, withoutNamespace } from "./choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../../store/default-namespace.ts";
 import { unappliedCondition } from "./conditions.ts";
 import type { ApiReply, ApiRequest, Route, Subrequest } from "./exchange.ts";
 import type { OpenRequests } from "./open-requests.ts";

@@ -8,7 +8,8 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import type { ErrorReason } from "../../error-reasons.ts";
 import { type ErrorCode, QuorateError, errUserEmpty } from "../../errors.ts";
 import { mayHaveHappened, statusOf, statusText } from "./error-table.ts";
-import type { ApiReply, Credentials } from "./exchange.ts";
+import type { ApiReply } from "./exchange.ts";
+import type { Credentials } from "../../access/credentials.ts";
 
 export const PROBLEM_TYPE = "application/problem+json";
 

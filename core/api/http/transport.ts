@@ -1,6 +1,7 @@
 /** The contract between the pipeline and a transport (HTTP/1, HTTP/2, Fetch). A transport only parses requests and writes replies. */
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
-import { type ApiReply, type ApiRequest, REQUEST_ID, type RequestSource, traceIdOf } from "./exchange.ts";
+import { type ApiReply, type ApiRequest, REQUEST_ID, traceIdOf } from "./exchange.ts";
+import type { RequestSource } from "../../access/credentials.ts";
 import type { HeaderList } from "./reply-headers.ts";
 import type { TableRoute } from "./route-table.ts";
 

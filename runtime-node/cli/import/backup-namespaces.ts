@@ -1,5 +1,5 @@
 /** Selects one store of a backup that may contain namespaces. */
-import { DEFAULT_NAMESPACE } from "../../../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../../../core/store/default-namespace.ts";
 import { CommandError, EXIT } from "../../exit-codes.ts";
 import { namesText } from "../whole-cluster.ts";
 import type { SavedState } from "../../snapshot/saved-state.ts";

@@ -2,11 +2,9 @@
 import { encodeBase64 } from "../../../core/bytes/base64.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import type { AuthView } from "../../../core/store/auth/auth-store.ts";
 import type { Cluster } from "../../connection/cluster.ts";
 import { patiently } from "../../import/patiently.ts";
-
-export type Users = Pick<AuthView, "userNames" | "user" | "roleNames" | "role">;
+import type { Users } from "../../import/source.ts";
 
 /** The flag that adds users and roles even if that may bring back removed access, with its help. */
 export const WITH_USERS = ["--with-users", "add the file's users, roles and permissions even if the store may have removed them"] as const;

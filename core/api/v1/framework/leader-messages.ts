@@ -1,7 +1,8 @@
 /** The messages that the v1 API of a follower sends to that of the leader. Their encoding is described in docs/formats/peer.md. */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { CredentialCheck, RequestForwarding } from "../../../replica/member.ts";
-import type { ApiReply, ApiRequest, RequestSource } from "../../http/exchange.ts";
+import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
+import type { RequestSource } from "../../../access/credentials.ts";
 
 /** A client's request, which the leader handles in place of the follower. See at-leader.ts. */
 export interface ClientRequest extends Pick<ApiRequest, "method" | "path" | "query" | "body"> {

@@ -1,6 +1,7 @@
 /** The credentials of a v1 request: from the `Authorization` header, or from `?token=` where only a link can be used. */
 import { utf8Decode } from "../../../bytes/utf8.ts";
-import type { ApiRequest, Credentials, RequestSource } from "../../http/exchange.ts";
+import type { ApiRequest } from "../../http/exchange.ts";
+import type { Credentials, RequestSource } from "../../../access/credentials.ts";
 import { hasLeft } from "../../../access/requester.ts";
 import { decodeBytes } from "./percent.ts";
 

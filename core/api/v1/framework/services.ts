@@ -1,14 +1,8 @@
 /** What the operations of v1 depend on. The runtime provides it once. */
-import type { Hmac } from "../../../bytes/hmac.ts";
-import type { Host } from "../../../recipes/client-port.ts";
-import type { Outbound } from "../../../recipes/push/outbound-port.ts";
 import type { HostWithRecordLimit } from "../../../recipes/queues/queue-records.ts";
 import type { HostWithFinder } from "../../../recipes/queues/queue-scan.ts";
-import type { NextTick } from "../../../recipes/queues/schedule.ts";
-import type { Prober } from "../../../recipes/registry/service-check.ts";
 import type { HostWithLeasePolicy, LeasePolicy } from "../../../recipes/session/shared-lease.ts";
 import type { Member } from "../../../replica/member.ts";
-import type { SeenFacts } from "../../../replica/member-facts.ts";
 import type { TransportStats } from "../../../replica/transport-port.ts";
 import type { Authenticator } from "../../../access/authenticator.ts";
 import type { OnInternalError } from "../../http/error-table.ts";
@@ -17,52 +11,25 @@ import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
 import { judgeRecords } from "../../../replica/record-space.ts";
-import type { JobProblem } from "../../../leader/runner-problems.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
-import type { MemberStoreOptions } from "../../member-store.ts";
+import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
 import { scheduleList } from "../../scheduled-steps.ts";
 import { LeaderPermits } from "./leader-permits.ts";
+import type { HealthServices } from "../../../health/services.ts";
 
-/** A background job that was denied permission. */
-export interface JobRefusal {
-  readonly job: "schedule" | "check" | "target";
-  /** Name of the schedule, or of the queue of a target. */
-  readonly subject?: string | undefined;
-  /** The user it would have run as. */
-  readonly user?: string | undefined;
-  readonly error: Error;
-}
+/** The services that `v1Services` derives from the others. */
+type Derived = "host" | "storeFor";
 
-export interface V1Deps extends MemberStoreOptions {
-  readonly member: Member;
+export interface V1Deps extends MemberStoreOptions, Omit<HealthServices, Derived> {
   readonly authenticator: Authenticator;
-  /** Maximum size of a request body; for transactions, of its decoded content. */
-  readonly maxRequestBytes: number;
-  /** Milliseconds since 1970. */
-  readonly wallMs: () => number;
-  readonly monotonicMs: () => number;
-  /** Calls `callback` once after `ms`, without keeping the process alive. @returns a function that cancels the timer */
-  readonly after: (ms: number, callback: () => void) => () => void;
   /** Cryptographically secure random bytes. */
   readonly randomBytes: (count: number) => Uint8Array;
   /** Called if a handler throws an unexpected error. */
   readonly onInternalError: OnInternalError;
-  /** Logs a problem that needs the operator's attention. */
-  readonly onWarning?: ((message: string, details: Record<string, unknown>) => void) | undefined;
-  /** Called if a background job is denied permission. */
-  readonly onJobRefused?: ((refusal: JobRefusal) => void) | undefined;
   readonly version: string;
   /** The commit that this build is from, if it is known. */
   readonly commit?: string | undefined;
-  /** Computes the next time of a schedule. */
-  readonly nextTick: NextTick;
-  /** Runs health checks of services. Without it, services cannot have health checks. */
-  readonly prober?: Prober | undefined;
-  /** Sends the messages of queues to their targets. Without it, queues cannot have targets. */
-  readonly outbound?: Outbound | undefined;
-  /** Signs those messages. Default: Web Crypto. */
-  readonly hmac?: Hmac | undefined;
   /** Whether the records of requests survive a restart of the process. */
   readonly isDurable?: boolean | undefined;
   /** Ends long polls when the server stops. */
@@ -73,33 +40,23 @@ export interface V1Deps extends MemberStoreOptions {
   readonly links?: (() => readonly TransportStats[]) | undefined;
   /** The cluster event log: leader, membership and alarm changes seen by this member. */
   readonly clusterLog?: (() => readonly ClusterEvent[]) | undefined;
-  /** Name of the namespace. Absent for the default store. */
-  readonly namespace?: string | undefined;
   /** Whether the namespace has been written or created. Absent for a store that always exists. */
   readonly namespaceExists?: (() => boolean) | undefined;
   /** The active alarms of all namespaces. Only the default store of a cluster has it. */
   readonly namespaceAlarms?: (() => readonly NamespaceAlarm[]) | undefined;
-  /** The state of all stores, without starting their services. Only the default store of a cluster has it. */
-  readonly namespaceStores?: (() => readonly { readonly name: string; readonly store: Member["store"] }[]) | undefined;
   /** The services of all namespaces. Only the default store of a cluster has it. */
   readonly namespaceServices?: (() => readonly V1Services[]) | undefined;
-  /** See `Jobs.problems`. */
-  readonly jobProblems?: (() => readonly JobProblem[]) | undefined;
-  /** Requests a member's status. Resolves to undefined if it does not or cannot respond. Absent in a single-member store. */
-  readonly factsOf?: ((memberId: string) => Promise<SeenFacts | undefined>) | undefined;
   /** Limits the time that checking values against a schema may take. Default: no limit. */
   readonly schemas?: SchemaHost | undefined;
 }
 
-export interface V1Services extends V1Deps {
-  /** Clock and random numbers for recipes on this member. */
-  readonly host: Host;
+export interface V1Services extends V1Deps, Pick<HealthServices, Derived> {
   readonly leaderPermits: LeaderPermits;
 }
 
 type Permits = Pick<V1Services, "leaderPermits"> & { readonly semaphore: KeyedSemaphore };
 
-/** Background jobs have their own services, but share the permits with requests. */
+/** Runners have their own services, but share the permits with requests. */
 const permitsByMember = new WeakMap<Member, Permits>();
 
 function permitsOf({ member, scheduler, after }: V1Deps): Permits {
@@ -139,5 +96,10 @@ export function v1Services(deps: V1Deps): V1Services {
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleList(scheduler, deps.memoryLimits, entries, steps),
   };
-  return { ...deps, host, leaderPermits };
+  const storeFor: V1Services["storeFor"] = (through, author) => {
+    const store = new MemberStore(through, deps);
+    if (author !== undefined) store.nameCaller = () => ({ kind: "job", user: author.by || undefined });
+    return store;
+  };
+  return { ...deps, host, storeFor, leaderPermits };
 }

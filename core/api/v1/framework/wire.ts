@@ -3,7 +3,7 @@
  * otherwise. Requests can use either. Values can also be sent as `{"json": …}`.
  */
 import * as z from "zod";
-import { decodeBase64, encodeBase64 } from "../../../bytes/base64.ts";
+import { decodeBase64 } from "../../../bytes/base64.ts";
 import { type Bytes, EMPTY, ZERO, prefixEnd } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { isWritable, stringify } from "../../../json/dense-values.ts";
@@ -23,9 +23,10 @@ import {
   type TxnResult,
 } from "../../../store/command.ts";
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
-import { NOT_WELL_FORMED, isWellFormed, plainTextOf } from "../../../values/text.ts";
+import { NOT_WELL_FORMED, isWellFormed } from "../../../values/text.ts";
 import { LazyList } from "./long-json.ts";
 import { contentTypeField, delayField, durationField, leaseParam, nameParam } from "./fields.ts";
+import { bytesToJson } from "../../../values/bytes-to-json.ts";
 
 const wellFormed = z.string().refine(isWellFormed, NOT_WELL_FORMED);
 const base64Text = z.string().refine((text) => decodeBase64(text) !== undefined, "must be standard base64 with padding");
@@ -55,11 +56,6 @@ export const valueField = z
 
 /** Bytes in a reply. */
 export const bytesOut = z.union([z.string(), base64]);
-
-/** Converts bytes to text if that can be converted back to the same bytes, and to base64 otherwise. */
-export function bytesToJson(value: Bytes): z.infer<typeof bytesOut> {
-  return plainTextOf(value) ?? { base64: encodeBase64(value) };
-}
 
 export const keyValueOut = z
   .object({

@@ -9,7 +9,8 @@ import { optionalBytesParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { operation } from "../framework/operation.ts";
 import { pastChanges } from "./past-changes.ts";
-import { bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
+import { bytesOut, isOne, rangeIn } from "../framework/wire.ts";
+import { bytesToJson } from "../../../values/bytes-to-json.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
 const CHANGES_MAX = 1_000;

@@ -1,13 +1,12 @@
 /** Maps a time to the store's revision at that time. */
 import * as z from "zod";
-import { isQuorateError } from "../../../errors.ts";
-import type { StoreView } from "../../../store/store-view.ts";
 import { checkUser } from "../../../access/before-proposing.ts";
 import { nameOf } from "../../../access/caller.ts";
 import { operation } from "../framework/operation.ts";
 import { json } from "../framework/reply.ts";
 import { STATE, stateAt } from "./since.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
+import { writtenAt } from "../../../replica/read-keys.ts";
 
 const timeOut = z.int().optional();
 
@@ -52,15 +51,5 @@ const revision = operation("GET", "/v1/revision", () => ({
     );
   },
 }));
-
-/** When a revision was written. @returns undefined if that is no longer known */
-export function writtenAt(store: Pick<StoreView, "origin">, of: number): number | undefined {
-  try {
-    return store.origin(of).time || undefined; // 0: imported from etcd
-  } catch (error) {
-    if (isQuorateError(error) && error.reason === "compacted") return undefined;
-    throw error;
-  }
-}
 
 export const revisionOperations = [revision] as const;

@@ -20,7 +20,8 @@ import { operation } from "../framework/operation.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { type PastState, STATE, stateAt } from "./since.ts";
 import { type UndoCall, type UndoWrite, checkSchemas, restoreKeys, transactionsOf } from "./undo-writes.ts";
-import { type Keys, bytesField, bytesOut, bytesToJson, isOne, rangeIn } from "../framework/wire.ts";
+import { type Keys, bytesField, bytesOut, isOne, rangeIn } from "../framework/wire.ts";
+import { bytesToJson } from "../../../values/bytes-to-json.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
 const RECIPES = "/quorate/";

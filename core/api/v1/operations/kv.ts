@@ -12,7 +12,8 @@ import { BYTES, type Call, operation } from "../framework/operation.ts";
 import { FORM, UNTYPED, parseContentType } from "../framework/content-type.ts";
 import { bytes, empty, etagOf, json } from "../framework/reply.ts";
 import { within } from "../framework/waiting.ts";
-import { bytesOut, bytesToJson, keyValueOut, keyValueToJson } from "../framework/wire.ts";
+import { bytesOut, keyValueOut, keyValueToJson } from "../framework/wire.ts";
+import { bytesToJson } from "../../../values/bytes-to-json.ts";
 import { prepareTtlLease, revokeIfUnused } from "./kv-ttl-lease.ts";
 import { GROUPS } from "./operation-groups.ts";
 

@@ -7,7 +7,8 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import { CODES, isQuorateError } from "../../../errors.ts";
 import { type OnInternalError, asQuorateError, statusOf, statusText } from "../../http/error-table.ts";
 import { v3Error, v3ErrorReply } from "./error-reply.ts";
-import type { ApiReply, Credentials } from "../../http/exchange.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import type { Credentials } from "../../../access/credentials.ts";
 import { quoteText } from "../codec/json-codec.ts";
 
 export const STREAM_HEADERS = Object.freeze({ "content-type": "application/json" });

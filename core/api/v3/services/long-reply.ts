@@ -19,7 +19,7 @@ import {
 import { slicesOfKeys } from "../../../store/lease/lease-keys.ts";
 import { BufferedKeys, type LongList, type LongRange, SLICE_LIMITS } from "../../../store/mvcc/long-range.ts";
 import type { LongRangeOp, LongTxn } from "../../../store/mvcc/transaction.ts";
-import type { RequestSource } from "../../http/exchange.ts";
+import type { RequestSource } from "../../../access/credentials.ts";
 import { type HeldContent, SlicedReply, type SlicingHost } from "../../sliced-reply.ts";
 import { jsonEncoder } from "../codec/json-codec.ts";
 import type { MessageTable } from "../codec/message-table.ts";

@@ -14,7 +14,7 @@ import type { Authenticator } from "../../../access/authenticator.ts";
 import { checkAdmin } from "../../../access/authorised-member.ts";
 import { checkUser } from "../../../access/before-proposing.ts";
 import { nameOf } from "../../../access/caller.ts";
-import type { Credentials } from "../../http/exchange.ts";
+import type { Credentials } from "../../../access/credentials.ts";
 import * as auth from "../codec/auth-messages.ts";
 import { type AuthHost, AuthService } from "./auth-service.ts";
 import type { Cancellation } from "./cancellation.ts";

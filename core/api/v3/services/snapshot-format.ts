@@ -3,7 +3,7 @@
  * state that etcd lacks, with a header or gRPC metadata of the same name.
  */
 import { errBadField } from "../../../errors.ts";
-import type { Credentials } from "../../http/exchange.ts";
+import type { Credentials } from "../../../access/credentials.ts";
 
 export type SnapshotFormat = "etcd" | "quorate";
 

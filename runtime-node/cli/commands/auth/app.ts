@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import type { NamespaceStatus } from "../../../../core/api/admin/namespace-admin.ts";
 import { appUserOf, serviceOfUser } from "../../../../core/access/app-namespace.ts";
 import { checkTtl } from "../../../../core/access/token-checks.ts";
-import { DEFAULT_NAMESPACE } from "../../../../core/api/http/choose-namespace.ts";
+import { DEFAULT_NAMESPACE } from "../../../../core/store/default-namespace.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import { parseDuration } from "../../../../core/recipes/durations.ts";

@@ -10,7 +10,8 @@ import { namespaceIn } from "../../../connection/namespaces.ts";
 import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { headerFields } from "../../output/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
-import { promptPasswords, readPassword } from "./password.ts";
+import { readPassword } from "./password.ts";
+import { promptPasswords } from "../../../connection/password-prompt.ts";
 import { type RoleReply, roleLines } from "./role.ts";
 import { warnOfStoppedJobs } from "./stopped-jobs.ts";
 

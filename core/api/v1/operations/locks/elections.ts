@@ -36,7 +36,8 @@ import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { empty, etagOf } from "../../framework/reply.ts";
 import { type ServerEvent, eventStream, wantsEvents, within } from "../../framework/waiting.ts";
-import { bytesOut, bytesToJson } from "../../framework/wire.ts";
+import { bytesOut } from "../../framework/wire.ts";
+import { bytesToJson } from "../../../../values/bytes-to-json.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const candidateOut = z.object({

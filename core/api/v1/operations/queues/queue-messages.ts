@@ -29,7 +29,8 @@ import { bodyBytes } from "./queue-replies.ts";
 import { countRetries, listRetries, releaseRetries } from "./waiting-retries.ts";
 import { removeError, removeStaleErrors, withErrors } from "../../../../leader/message-errors.ts";
 import { empty, json } from "../../framework/reply.ts";
-import { bytesOut, bytesToJson } from "../../framework/wire.ts";
+import { bytesOut } from "../../framework/wire.ts";
+import { bytesToJson } from "../../../../values/bytes-to-json.ts";
 import { PATH, params } from "./queue-path.ts";
 import { GROUPS } from "../operation-groups.ts";
 

@@ -18,7 +18,8 @@ import type { ApiReply } from "../../../http/exchange.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import type { Call, RecordedWrite, ReplyCodec } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
-import { bytesOut, bytesToJson } from "../../framework/wire.ts";
+import { bytesOut } from "../../framework/wire.ts";
+import { bytesToJson } from "../../../../values/bytes-to-json.ts";
 import type { TakenAfterWait } from "./queue-waiters.ts";
 
 /** Content type of a recorded `Summary`. No client gets it. */

@@ -1,21 +1,20 @@
 /** A push target in requests and replies, for all operations that declare one. */
 import * as z from "zod";
-import { errBadField, errUnsupported, isReason } from "../../../../errors.ts";
+import { errBadField, errUnsupported } from "../../../../errors.ts";
 import type { Author } from "../../../../recipes/push/author.ts";
 import { redacted, withQuery } from "../../../../recipes/push/target-access.ts";
-import { secretsKey } from "../../../../recipes/push/target-keys.ts";
 import { type TargetSettings, checkedSettings } from "../../../../recipes/push/target-settings.ts";
-import { type TargetPlan, type TargetSecrets, type TargetState, planTarget, secretsIn } from "../../../../recipes/push/target.ts";
+import { type TargetPlan, type TargetState, planTarget } from "../../../../recipes/push/target.ts";
 import { servicePrefix } from "../../../../recipes/registry/services.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { accessProbe } from "../../../../access/previous-values.ts";
 import { authorOf } from "../../../../access/schedule-author.ts";
-import { readKey } from "../../../../replica/read-keys.ts";
 import { contentTypeField, delayField, durationField, nameParam, shortDurationField } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { diagnoseTarget, refusalOf } from "../../../../leader/push-problems.ts";
+import { readableSecrets } from "../../../../access/target-secrets.ts";
 
 const DEFAULTS = { timeoutMs: 30_000, concurrency: 10, minMs: 1_000, maxMs: 3_600_000 };
 
@@ -82,16 +81,6 @@ export function targetToJson(services: V1Services, target: TargetState, viewer?:
   const secrets = viewer && readableSecrets(viewer, queue);
   const shown = secrets === undefined ? redacted(settings) : withQuery(settings, secrets.access?.query);
   return { queue, ...shown, paused, lastError, ...diagnoseTarget(services, target), by: author.by, revision };
-}
-
-/** The secrets of a target; undefined unless the caller manages its queue. */
-export function readableSecrets(viewer: StoreView, queue: string): TargetSecrets | undefined {
-  try {
-    return secretsIn(readKey(viewer, secretsKey(queue)));
-  } catch (error) {
-    if (!isReason(error, "permissionDenied")) throw error;
-    return undefined;
-  }
 }
 
 /** The author that the server records for the writes of this call. */

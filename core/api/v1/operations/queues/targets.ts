@@ -18,7 +18,8 @@ import { empty, json } from "../../framework/reply.ts";
 import { checkRoute } from "../../../../leader/push-attempt.ts";
 import { type AttemptRecord, attemptOut, readAttempts, removeFailures } from "../../../../leader/push-log.ts";
 import { countsOf, countsOut } from "./queue-counts.ts";
-import { planTargetOf, readableSecrets, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
+import { planTargetOf, secretField, targetIn, targetOut, targetToJson } from "./target-fields.ts";
+import { readableSecrets } from "../../../../access/target-secrets.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });

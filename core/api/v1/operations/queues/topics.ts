@@ -28,7 +28,8 @@ import { type PageOptions, hasGap, readPage } from "./topic-pages.ts";
 import { type ServerEvent, eventStream, lastEventId, wantsEvents, within } from "../../framework/waiting.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { overlay } from "../../../../overlay.ts";
-import { bytesOut, bytesToJson } from "../../framework/wire.ts";
+import { bytesOut } from "../../framework/wire.ts";
+import { bytesToJson } from "../../../../values/bytes-to-json.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });

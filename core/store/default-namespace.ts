@@ -1,0 +1,2 @@
+/** The name by which clients address the default store. */
+export const DEFAULT_NAMESPACE = "default";
