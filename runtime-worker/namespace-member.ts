@@ -35,7 +35,7 @@ import { NO_LIMITS, type NamespaceLimits } from "../core/store/namespace-limits.
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { AlarmClock } from "./alarm-clock.ts";
-import { AlarmJobs } from "./alarm-jobs.ts";
+import { AlarmJobs } from "./alarm-runners.ts";
 import type { NameHistory } from "./directory-object.ts";
 import { identitiesOf } from "./identities.ts";
 import { workerOutbound, workerProber } from "./outbound.ts";
