@@ -7,7 +7,7 @@ import { Authenticator } from "../core/access/authenticator.ts";
 import { createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
 import { LATE_TIMER_TOLERANCE_MS } from "../core/leader/schedule-runner.ts";
-import { JOB_TICK_MS, type Jobs, createJobs } from "../core/leader/create-runners.ts";
+import { RUNNER_TICK_MS, type Runners, createRunners } from "../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { Solo } from "../core/replica/solo.ts";
@@ -36,7 +36,7 @@ export interface BrowserMemberOptions {
 export class BrowserMember {
   readonly replica: Replica;
   readonly #answer: (request: Request) => Response | Promise<Response>;
-  readonly #jobs: Jobs;
+  readonly #runners: Runners;
   #ends: readonly (() => void)[] = [];
 
   /** @throws QuorateError `locked` if another page has the database open; `damaged` or `storageFailed` if it cannot be read */
@@ -50,7 +50,11 @@ export class BrowserMember {
     const member = new BrowserMember(options, storage);
     await member.replica.start();
     // Start the timers only now, because there is no member to tick before the storage is open.
-    member.#ends = [every(TICK_MS, () => member.replica.tick()), every(JOB_TICK_MS, () => member.#jobs.tick()), () => member.#jobs.stop()];
+    member.#ends = [
+      every(TICK_MS, () => member.replica.tick()),
+      every(RUNNER_TICK_MS, () => member.#runners.tick()),
+      () => member.#runners.stop(),
+    ];
     return member;
   }
 
@@ -107,7 +111,7 @@ export class BrowserMember {
       onError,
     });
     this.#answer = (request) => app.fetch(request);
-    this.#jobs = createJobs(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS, hasChecks: false });
+    this.#runners = createRunners(v1Services(v1), { toleranceMs: LATE_TIMER_TOLERANCE_MS, hasChecks: false });
   }
 
   async fetch(request: Request): Promise<Response> {

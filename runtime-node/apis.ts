@@ -1,4 +1,4 @@
-/** Builds the APIs and background jobs of a member. The default store and every namespace go through the same functions. */
+/** Builds the APIs and runners of a member. The default store and every namespace go through the same functions. */
 import { createHash } from "node:crypto";
 import { nextTick } from "../adapters/cron/next-tick.ts";
 import { matchesBcrypt } from "../adapters/node-crypto/bcrypt-thread.ts";
@@ -30,7 +30,7 @@ import { tokenProblemsOf } from "../core/health/incident-apps.ts";
 import { TokenExpiryLog, readFirstTokenEnd } from "../core/access/app-token-expiry.ts";
 import { serviceRequestsOf } from "../core/health/service-requests.ts";
 import { findJobProblems, onePerJob } from "../core/health/find-problems.ts";
-import { createJobs } from "../core/leader/create-runners.ts";
+import { createRunners } from "../core/leader/create-runners.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import { StreamSockets } from "../core/api/v3/gateway/stream-sockets.ts";
 import { withDnsRecords } from "../core/discovery/dns.ts";
@@ -87,7 +87,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     return [...ofNamespaces];
   };
   const store = openStore(local, shared, { member, authenticator, namespaceServices, quotaBytes: () => limits.quota, onNotice });
-  const allServices = (): V1Services[] => [store.jobServices, ...ofNamespaces];
+  const allServices = (): V1Services[] => [store.runnerServices, ...ofNamespaces];
   local.shareJobProblems(() =>
     allServices()
       .flatMap(({ namespace, jobProblems }) => jobProblems!().map((problem) => ({ ...problem, namespace })))
@@ -106,8 +106,8 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     ],
   });
   cleanup.defer(main.stop);
-  const pushing = new Set([store.pushing]);
-  cleanup.defer(() => pushing.forEach((jobs) => jobs.stop()));
+  const allRunners = new Set([store.runners]);
+  cleanup.defer(() => allRunners.forEach((runners) => runners.stop()));
 
   const open = (name: string): OpenNamespace => {
     const loaded = replica.namespace(name);
@@ -120,12 +120,7 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       member: keyspace,
       main: { member, authenticator },
     });
-    const {
-      tick,
-      serve,
-      pushing: jobs,
-      jobServices,
-    } = openStore(local, shared, {
+    const { tick, serve, runners, runnerServices } = openStore(local, shared, {
       member: keyspace,
       authenticator: own,
       namespace: name,
@@ -133,9 +128,9 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
       quotaBytes: () => loaded.quotaBytes,
       onNotice: (level, message, details) => onNotice(level, message, { namespace: name, ...details }),
     });
-    pushing.add(jobs);
-    if (local.draining.signal.aborted) jobs.drain();
-    ofNamespaces.add(jobServices);
+    allRunners.add(runners);
+    if (local.draining.signal.aborted) runners.drain();
+    ofNamespaces.add(runnerServices);
     return {
       tick,
       serve: () => {
@@ -150,9 +145,9 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
         return { ...apis, open: requests.open, served, grpc: { ...apis.grpc, ...requests } };
       },
       retire: () => {
-        jobs.stop();
-        pushing.delete(jobs);
-        ofNamespaces.delete(jobServices);
+        runners.stop();
+        allRunners.delete(runners);
+        ofNamespaces.delete(runnerServices);
       },
     };
   };
@@ -161,17 +156,17 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
   cleanup.defer(() => namespaces?.stop());
   replica.serveNamespace = (name) => void namespaces?.storeOf(name);
 
-  const runJobs = (): void => {
+  const tickAll = (): void => {
     store.tick();
     namespaces?.tick();
   };
   const deliveries: Deliveries = {
     drain: () => {
       local.draining.abort();
-      for (const jobs of pushing) jobs.drain();
+      for (const runners of allRunners) runners.drain();
     },
-    hasDeliveries: () => [...pushing].some((jobs) => jobs.hasDeliveries()),
-    abandonDeliveries: () => pushing.forEach((jobs) => jobs.abandonDeliveries()),
+    hasDeliveries: () => [...allRunners].some((runners) => runners.hasDeliveries()),
+    abandonDeliveries: () => allRunners.forEach((runners) => runners.abandonDeliveries()),
   };
   return {
     deliveries,
@@ -179,8 +174,8 @@ export function buildApis(local: LocalMember, metrics: Metrics, cleanup: Cleanup
     member,
     main,
     namespaces,
-    runJobs,
-    pushStats: () => [...pushing].map((jobs) => jobs.stats()),
+    tick: tickAll,
+    pushStats: () => [...allRunners].map((runners) => runners.stats()),
     async *jobProblems() {
       for (const services of allServices()) yield { namespace: services.namespace, problems: onePerJob(await findJobProblems(services)) };
     },
@@ -219,7 +214,7 @@ interface StoreOptions extends Pick<V1Deps, "member" | "authenticator" | "namesp
   readonly onNotice: LocalMember["onNotice"];
 }
 
-/** Creates the background jobs of a store. Its APIs take far more memory, so they are only built by `serve`. */
+/** Creates the runners of a store. Its APIs take far more memory, so they are only built by `serve`. */
 function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptions) {
   const { member, authenticator, namespace, namespaceExists, namespaceServices, quotaBytes, onNotice } = options;
   const { settings, measures, tracing } = local;
@@ -230,7 +225,7 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
     namespace,
     namespaceExists,
     namespaceServices,
-    jobProblems: () => jobs.problems(),
+    jobProblems: () => runners.problems(),
     namespaceAlarms: namespace === undefined ? shared.namespaceAlarms : undefined,
     namespaceStores: namespace === undefined ? () => local.replica.keyspaces() : undefined,
     clusterLog: () => (shared.clusterLog?.() ?? []).filter((event) => (event.namespace ?? namespace) === namespace),
@@ -242,8 +237,8 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
       onNotice("warn", `a ${what} lacks rights`, { name: subject, user, error: error.message });
     },
   };
-  const jobServices = v1Services(v1);
-  const jobs = createJobs(jobServices);
+  const runnerServices = v1Services(v1);
+  const runners = createRunners(runnerServices);
   const serve = (extra: Pick<AppDeps, "routes" | "metrics" | "counting" | "healthCounts">) => {
     const { routes, etcdRoutes, services, sockets, watch, v2Counters } = tracing.views(
       lazyStoreApis({
@@ -270,13 +265,13 @@ function openStore(local: LocalMember, shared: SharedV1Deps, options: StoreOptio
       stop: () => watch.stop(),
     };
   };
-  const tokenLog = new TokenExpiryLog(jobServices);
+  const tokenLog = new TokenExpiryLog(runnerServices);
   const tick = (): void => {
-    jobs.tick();
+    runners.tick();
     tokenLog.check();
-    demandReviewOf(jobServices).tick();
+    demandReviewOf(runnerServices).tick();
   };
-  return { tick, serve, pushing: jobs, jobServices };
+  return { tick, serve, runners, runnerServices };
 }
 
 type SharedV1Deps = Omit<V1Deps, "member" | "authenticator" | "onInternalError" | "onJobRefused">;

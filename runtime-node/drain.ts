@@ -4,7 +4,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Jobs } from "../core/leader/create-runners.ts";
+import type { Runners } from "../core/leader/create-runners.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { LocalMember } from "./open-member.ts";
 
@@ -26,7 +26,7 @@ const HAND_OVERS_MAX = 3;
 type DrainedMember = Pick<LocalMember, "replica" | "consensus" | "logger">;
 
 /** The deliveries of all stores of a member. */
-export type Deliveries = Pick<Jobs, "drain" | "hasDeliveries" | "abandonDeliveries">;
+export type Deliveries = Pick<Runners, "drain" | "hasDeliveries" | "abandonDeliveries">;
 
 /**
  * Resolves when the member can stop without loss, or the time is over. An idle member only hands over leadership.

@@ -20,11 +20,11 @@ export interface ServedNamespace {
 
 /** A running namespace. */
 export interface OpenNamespace {
-  /** Runs the leader's background jobs that are due. */
+  /** Begins the work of its runners that is due. */
   readonly tick: () => void;
   /** Assembles its APIs, which take most of its memory. */
   readonly serve: () => ServedNamespace;
-  /** Stops its jobs. */
+  /** Stops its runners. */
   readonly retire: () => void;
 }
 
@@ -128,7 +128,7 @@ export class ServedNamespaces {
     });
   }
 
-  /** Runs the background jobs of all namespaces, even those without requests. Call it several times a second. */
+  /** Drives the runners of all namespaces, even those without requests. Call it several times a second. */
   tick(): void {
     const { replica, monotonicMs } = this.#options;
     for (const { name } of replica.namespaces()) this.#open(name).tick();

@@ -169,7 +169,7 @@ export async function openMember(settings: Settings, limits: MemberLimits, logge
     advertise: (urls: readonly string[]): void => void (clientUrls = urls),
     /** Adds the record of backups to the facts that other members ask for. */
     shareBackupRecord: (read: () => BackupRecord | undefined): void => void (backupRecord = read),
-    /** Adds the problems of background jobs to those facts. */
+    /** Adds the problems of jobs to those facts. */
     shareJobProblems: (read: () => readonly JobFact[]): void => void (jobProblems = read),
     /** Adds what the requests to this member tell about services and tokens. */
     shareUsage: (read: () => UsageFacts): void => void (usage = read),

@@ -3,7 +3,7 @@
  * handlers or the exit code.
  */
 import type { QuorateApp } from "../core/api/app/mountable.ts";
-import { JOB_TICK_MS } from "../core/leader/create-runners.ts";
+import { RUNNER_TICK_MS } from "../core/leader/create-runners.ts";
 import { isQuorateError } from "../core/errors.ts";
 import { isJoining } from "../core/replica/joining.ts";
 import type { Replica } from "../core/replica/replica.ts";
@@ -108,7 +108,7 @@ export async function startServer(given: Partial<Settings>, options: ServerOptio
     const { clientUrls } = await listening;
     let runsJobs = jobsAfter === undefined;
     void jobsAfter?.then(() => (runsJobs = true));
-    cleanup.defer(onTick(JOB_TICK_MS, () => (runsJobs ? apis.runJobs() : undefined)));
+    cleanup.defer(onTick(RUNNER_TICK_MS, () => (runsJobs ? apis.tick() : undefined)));
     cleanup.defer(() => app.close());
 
     let drained: Promise<void> | undefined;

@@ -1,8 +1,8 @@
 /**
- * Drives the background jobs from alarms. The jobs run independently of each other. If their work outlasts an
- * alarm's time or subrequests, the alarm ends and the next one takes the running work over, so no job waits for a slow request.
+ * Drives the runners from alarms. The runners run independently of each other. If their work outlasts an
+ * alarm's time or subrequests, the alarm ends and the next one takes the running work over, so no runner waits for a slow request.
  */
-import type { LeaderJob } from "../core/leader/runner.ts";
+import type { Runner } from "../core/leader/runner.ts";
 import { PAUSED_KEY } from "../core/leader/restore-keys.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { after, clock } from "./host.ts";
@@ -14,26 +14,26 @@ const ALARM_MS = 20_000;
 const POLL_MS = 100;
 
 interface Driven {
-  readonly job: Omit<LeaderJob, "tick">;
+  readonly runner: Omit<Runner, "tick">;
   dueMs: number;
   isRunning: boolean;
 }
 
-export class AlarmJobs {
+export class AlarmRunners {
   readonly #all: readonly Driven[];
   readonly #subrequests: Subrequests;
   readonly #stopping = new AbortController();
   /** Ends the current pause of an alarm. */
   #wake: (() => void) | undefined;
 
-  constructor(jobs: readonly Driven["job"][], subrequests: Subrequests) {
-    this.#all = jobs.map((job) => ({ job, dueMs: Infinity, isRunning: false }));
+  constructor(runners: readonly Driven["runner"][], subrequests: Subrequests) {
+    this.#all = runners.map((runner) => ({ runner, dueMs: Infinity, isRunning: false }));
     this.#subrequests = subrequests;
   }
 
   /** Whether the stored state may need an alarm. */
   get mayHaveWork(): boolean {
-    return this.#all.some(({ job }) => job.mayHaveWork);
+    return this.#all.some(({ runner }) => runner.mayHaveWork);
   }
 
   /** When the next alarm is needed; null if only a write can cause work. */
@@ -45,25 +45,25 @@ export class AlarmJobs {
   /** Call this with each revision. @returns whether it needs an alarm. A running one serves it, and the platform repeats one that fails */
   committed(record: RevisionRecord): boolean {
     if (record.kvs.some(({ key }) => key === PAUSED_KEY)) return this.#makeDue(this.#all);
-    return this.#makeDue(this.#all.filter(({ job }) => job.isConcernedBy(record)));
+    return this.#makeDue(this.#all.filter(({ runner }) => runner.isConcernedBy(record)));
   }
 
   /** Call this when users or roles change, which creates no revision. @returns whether it needs an alarm */
   authChanged(): boolean {
-    return this.#makeDue(this.#all.filter(({ job }) => job.hasAny));
+    return this.#makeDue(this.#all.filter(({ runner }) => runner.hasAny));
   }
 
   #makeDue(concerned: readonly Driven[]): boolean {
     if (concerned.length === 0) return false;
     for (const one of concerned) {
       one.dueMs = 0;
-      one.job.wake();
+      one.runner.wake();
     }
     this.#wake?.();
     return this.#wake === undefined;
   }
 
-  /** Runs the jobs for one alarm. All are asked, because an earlier instance may have set it. @param meanwhile called while it waits */
+  /** Runs the runners for one alarm. All are asked, because an earlier instance may have set it. @param meanwhile called while it waits */
   async run(meanwhile: () => void): Promise<void> {
     const endMs = clock.wallMs() + ALARM_MS;
     this.#subrequests.renew();
@@ -79,7 +79,7 @@ export class AlarmJobs {
     }
   }
 
-  /** Starts the jobs that are due. Call it only during an alarm. */
+  /** Starts the runners that are due. Call it only during an alarm. */
   startDue(): void {
     if (this.#stopping.signal.aborted) return;
     for (const one of this.#all) if (!one.isRunning && one.dueMs <= clock.wallMs()) void this.#start(one);
@@ -100,8 +100,8 @@ export class AlarmJobs {
   async #start(one: Driven): Promise<void> {
     one.isRunning = true;
     one.dueMs = Infinity;
-    const nextMs = (await one.job.runDue(this.#stopping.signal)) ?? Infinity;
-    // A job that is due again at once must not run in a tight loop.
+    const nextMs = (await one.runner.runDue(this.#stopping.signal)) ?? Infinity;
+    // A runner that is due again at once must not run in a tight loop.
     one.dueMs = Math.min(one.dueMs, Math.max(nextMs, clock.wallMs() + 1));
     one.isRunning = false;
     this.#wake?.();
@@ -110,6 +110,6 @@ export class AlarmJobs {
   /** Abandons all work. */
   stop(): void {
     this.#stopping.abort();
-    for (const { job } of this.#all) job.stop();
+    for (const { runner } of this.#all) runner.stop();
   }
 }

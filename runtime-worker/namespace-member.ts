@@ -20,7 +20,7 @@ import { type App, createApp, bodyBytesMaxFor } from "../core/api/app/create-app
 import { type StoreApis, storeApis } from "../core/api/app/store-apis.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";
 import type { ProgressStorage } from "../core/leader/health-check-runner.ts";
-import { createJobs } from "../core/leader/create-runners.ts";
+import { createRunners } from "../core/leader/create-runners.ts";
 import { LATE_TIMER_TOLERANCE_MS } from "../core/leader/schedule-runner.ts";
 import { RequestRate } from "../core/api/http/request-rate.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
@@ -35,7 +35,7 @@ import { NO_LIMITS, type NamespaceLimits } from "../core/store/namespace-limits.
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import type { RevisionRecord } from "../core/store/version-store-port.ts";
 import { AlarmClock } from "./alarm-clock.ts";
-import { AlarmJobs } from "./alarm-runners.ts";
+import { AlarmRunners } from "./alarm-runners.ts";
 import type { NameHistory } from "./directory-object.ts";
 import { identitiesOf } from "./identities.ts";
 import { workerOutbound, workerProber } from "./outbound.ts";
@@ -50,7 +50,7 @@ import { COMMIT } from "./version.ts";
 
 /** The same as in etcd with its default election timeout. */
 const MIN_LEASE_TTL_SECONDS = 2;
-/** Interval of background jobs during a backup. */
+/** Interval of runners during a backup. */
 const BACKUP_TICK_MS = 500;
 /** Minimum interval of the maintenance that follows requests. */
 const MAINTENANCE_MS = 1_000;
@@ -110,7 +110,7 @@ export class NamespaceMember {
   readonly sockets: V1Sockets;
   readonly backups: Backups | undefined;
   readonly #consensus: StoredSolo;
-  readonly #jobs: AlarmJobs;
+  readonly #runners: AlarmRunners;
   readonly #tokenLog: TokenExpiryLog;
   readonly #subrequests: Subrequests;
   readonly #scheduler = new Scheduler({ monotonicMs: () => clock.monotonicMs(), defer: (call) => after(0, call), after });
@@ -118,7 +118,7 @@ export class NamespaceMember {
   /** Whether the directory lists the namespace. */
   #isListed: boolean;
   #isCreated: boolean;
-  /** Revision of the users and roles that the jobs know of; undefined until the member has started. */
+  /** Revision of the users and roles that the runners know of; undefined until the member has started. */
   #authRevision: number | undefined;
   #isHalted = false;
   #maintainedAtMs = -Infinity;
@@ -223,13 +223,13 @@ export class NamespaceMember {
         wallMs: () => clock.wallMs(),
       }),
     });
-    const v1: V1Deps = { ...this.#v1Deps(options, authenticator), jobProblems: () => jobs.problems() };
-    const jobs = createJobs(v1Services(v1), {
+    const v1: V1Deps = { ...this.#v1Deps(options, authenticator), jobProblems: () => runners.problems() };
+    const runners = createRunners(v1Services(v1), {
       toleranceMs: LATE_TIMER_TOLERANCE_MS,
       hasChecks,
       checkProgress: checkProgressIn(tables.sql),
     });
-    this.#jobs = new AlarmJobs(jobs.all, this.#subrequests);
+    this.#runners = new AlarmRunners(runners.all, this.#subrequests);
     this.#tokenLog = new TokenExpiryLog(v1);
     const { routes, sockets } = storeApis({
       v1,
@@ -259,7 +259,7 @@ export class NamespaceMember {
   #armAlarm(): void {
     this.#authRevision = this.replica.store.auth.revision;
     // Must come first: schedule times are not in the tables, so an existing alarm covers them, but one set below would not.
-    if (this.#alarm.at === null && this.#jobs.mayHaveWork) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#alarm.at === null && this.#runners.mayHaveWork) this.#alarm.notLaterThan(clock.wallMs());
     this.#advanceAlarm();
   }
 
@@ -326,7 +326,7 @@ export class NamespaceMember {
     });
   }
 
-  /** Runs a transaction, and names a limit of the platform that refuses it. That is logged too, because only a job may have met it. */
+  /** Runs a transaction, and names a limit of the platform that refuses it. That is logged too, because only a runner may have met it. */
   #transaction<T>(work: () => T): T {
     try {
       return this.#storage.transactionSync(work);
@@ -352,11 +352,11 @@ export class NamespaceMember {
   #followAuth(): void {
     if (this.#authRevision === undefined || this.#authRevision === this.replica.store.auth.revision) return;
     this.#authRevision = this.replica.store.auth.revision;
-    if (this.#jobs.authChanged()) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#runners.authChanged()) this.#alarm.notLaterThan(clock.wallMs());
   }
 
   #committed(record: RevisionRecord): void {
-    if (this.#jobs.committed(record)) this.#alarm.notLaterThan(clock.wallMs());
+    if (this.#runners.committed(record)) this.#alarm.notLaterThan(clock.wallMs());
   }
 
   /** The alarm may be a minute late, so a request first ends the leases that have expired, and does so again while it waits. */
@@ -445,7 +445,7 @@ export class NamespaceMember {
     this.#alarm.fired();
     try {
       this.replica.tick();
-      await Promise.all([this.#backUp(), this.#jobs.run(() => this.#tickDuringAlarm())]);
+      await Promise.all([this.#backUp(), this.#runners.run(() => this.#tickDuringAlarm())]);
       if (this.#isHalted) return;
       for (let step = 0; step < MIGRATION_STEPS && this.#state.isMigrationDue; step++) {
         this.#state.tables.migrateStep();
@@ -456,7 +456,7 @@ export class NamespaceMember {
       this.#alarm.rearm(
         clock.wallMs(),
         this.replica.nextTickDueMs,
-        this.#jobs.dueMs,
+        this.#runners.dueMs,
         this.backups?.dueMs,
         this.#migrationDueMs,
         this.#isHalted ? 0 : undefined, // only the next instance knows what is due
@@ -464,10 +464,10 @@ export class NamespaceMember {
     }
   }
 
-  /** No other alarm fires while one waits for a backup or a request, so it also expires leases and starts jobs. */
+  /** No other alarm fires while one waits for a backup or a request, so it also expires leases and starts runners. */
   #tickDuringAlarm(): void {
     this.replica.tick();
-    this.#jobs.startDue();
+    this.#runners.startDue();
   }
 
   async #backUp(): Promise<void> {
@@ -489,7 +489,7 @@ export class NamespaceMember {
 
   /** Whether a job is not paused, and may have work. */
   get hasActiveJobs(): boolean {
-    return this.#jobs.mayHaveWork;
+    return this.#runners.mayHaveWork;
   }
 
   /** When background work is due next; null if there is none. */
@@ -513,7 +513,7 @@ export class NamespaceMember {
 
   /** Ends all work on the tables, because they are about to be replaced. A new instance must then take over. */
   halt(): void {
-    this.#jobs.stop();
+    this.#runners.stop();
     this.#consensus.halt();
     this.#isHalted = true;
     this.#state.tables.close();

@@ -8,7 +8,7 @@ import type { Platform } from "../client/host.ts";
 import { Authenticator } from "../core/access/authenticator.ts";
 import { createApp } from "../core/api/app/create-app.ts";
 import { nextTick } from "../adapters/cron/next-tick.ts";
-import { JOB_TICK_MS, type Jobs, createJobs } from "../core/leader/create-runners.ts";
+import { RUNNER_TICK_MS, type Runners, createRunners } from "../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { v1Routes } from "../core/api/v1/routes.ts";
 import { utf8Decode } from "../core/bytes/utf8.ts";
@@ -68,7 +68,7 @@ export class TestStore implements AsyncDisposable {
   readonly #seed: number;
   #endpoint: Endpoint;
   readonly #outbound: TestOutbound;
-  readonly #jobs: Jobs;
+  readonly #runners: Runners;
   readonly #bugs: unknown[] = [];
   #clients = 0;
   #releaseEnv: (() => void) | undefined;
@@ -107,23 +107,23 @@ export class TestStore implements AsyncDisposable {
     };
     const routes = v1Routes(deps);
     const services = v1Services(deps);
-    this.#jobs = createJobs(services);
-    this.#startJobs(() => services.host.clockMs());
+    this.#runners = createRunners(services);
+    this.#startRunners(() => services.host.clockMs());
     const access = { corsOrigins: [], hosts: ["*"] };
     const { app } = createApp({ member: member.keyspace, routes, access, bodyBytesMax: BODY_BYTES_MAX, onError: onBug });
     this.#endpoint = { handler: (request) => app.fetch(request) };
     this.network = this.#newNetwork();
   }
 
-  #startJobs(clockMs: () => number): void {
+  #startRunners(clockMs: () => number): void {
     let seen = 0;
     const tick = (): void => {
       seen = this.revision;
-      this.#jobs.tick();
+      this.#runners.tick();
     };
-    const dueAtMs = (): number => Math.min(...this.#jobs.all.map((job) => job.dueAtMs ?? Infinity));
+    const dueAtMs = (): number => Math.min(...this.#runners.all.map((runner) => runner.dueAtMs ?? Infinity));
     tick();
-    this.time.every(JOB_TICK_MS, tick, () => (seen === this.revision ? dueAtMs() - clockMs() : 0));
+    this.time.every(RUNNER_TICK_MS, tick, () => (seen === this.revision ? dueAtMs() - clockMs() : 0));
   }
 
   /** Starts an empty store. */
@@ -223,7 +223,7 @@ export class TestStore implements AsyncDisposable {
   async #runDueJobs(): Promise<void> {
     for (let seen = -1; seen !== this.revision;) {
       seen = this.revision;
-      this.#jobs.tick();
+      this.#runners.tick();
       await this.time.settle();
       await this.#outbound.running.finish();
     }
@@ -258,12 +258,12 @@ export class TestStore implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#releaseEnv) {
       // A handler that calls `fromEnv` later would reach the store of the next test.
-      this.#jobs.drain();
+      this.#runners.drain();
       await this.#outbound.running.finishWithin(STOP_MS);
       this.#releaseEnv();
     }
     unblockEnv(this);
-    this.#jobs.stop();
+    this.#runners.stop();
     await this.#member.close();
     this.time.close();
     for (const bug of this.#bugs) throw bug;

@@ -4,7 +4,7 @@
  * - A revoked token is marked, because its entry in the revocation list expires and the declaration does not.
  * - An expiry that a release before 0.4 has recorded is removed, unless it has passed: what has stopped stays stopped.
  *
- * A request that revokes a token marks it before it replies. The job covers a request that fails halfway or is served by a release
+ * A request that revokes a token marks it before it replies. The runner covers a request that fails halfway or is served by a release
  * before 0.4, and a declaration that is written at the same time.
  */
 import type { Bytes } from "../bytes/bytes.ts";
@@ -25,14 +25,14 @@ import { isTokenRevoked } from "../access/revoked-tokens.ts";
 import { readKey, scanKeys } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
 import { contextAs } from "./runner-context.ts";
-import { LeaderJob } from "./runner.ts";
+import { Runner } from "./runner.ts";
 
 /** Each has one key per declaration, which is written with it. */
 const LISTS = { subscription: SUBSCRIPTIONS, target: SECRETS };
 const PAGE_KEYS = 200;
 const EVENTS_BYTES = 64 * 1024;
 
-export class AuthorJob extends LeaderJob {
+export class AuthorRunner extends Runner {
   readonly #services: LeaderServices;
   readonly #list: KeyRange;
   readonly #updater: AuthorUpdater;
@@ -101,7 +101,7 @@ export class AuthorJob extends LeaderJob {
   }
 }
 
-/** Call this after each revocation. Writes that are refused for lack of space are left to the job. */
+/** Call this after each revocation. Writes that are refused for lack of space are left to the runner. */
 export async function updateAuthors(services: LeaderServices): Promise<void> {
   try {
     for (const list of Object.values(LISTS)) await new AuthorUpdater(services, list).updateAll();

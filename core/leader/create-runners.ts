@@ -1,20 +1,20 @@
-/** Assembles the background jobs of one store, for every runtime. */
+/** Assembles the runners of one store, for every runtime. */
 import type { LeaderServices } from "./services.ts";
-import { AuthorJob } from "./author-runner.ts";
-import { ExpiryJob } from "./expiry-runner.ts";
-import { HealthCheckJob, type ProgressStorage } from "./health-check-runner.ts";
+import { AuthorRunner } from "./author-runner.ts";
+import { ExpiryRunner } from "./expiry-runner.ts";
+import { HealthCheckRunner, type ProgressStorage } from "./health-check-runner.ts";
 import type { JobProblem } from "./runner-problems.ts";
-import type { LeaderJob } from "./runner.ts";
-import { PushJob } from "./push-runner.ts";
+import type { Runner } from "./runner.ts";
+import { PushRunner } from "./push-runner.ts";
 import type { PushStats } from "./push-stats.ts";
-import { RetirementJob } from "./retirement-runner.ts";
-import { ScheduleJob } from "./schedule-runner.ts";
-import { SubscriptionJob, type SubscriptionStats } from "./subscription-runner.ts";
+import { RetirementRunner } from "./retirement-runner.ts";
+import { ScheduleRunner } from "./schedule-runner.ts";
+import { SubscriptionRunner, type SubscriptionStats } from "./subscription-runner.ts";
 
 /** Interval between calls of `tick`. */
-export const JOB_TICK_MS = 200;
+export const RUNNER_TICK_MS = 200;
 
-export interface JobsOptions {
+export interface RunnersOptions {
   /** How overdue a schedule's run may be without counting as missed. */
   readonly toleranceMs?: number;
   /** Whether health checks run. Default: yes. */
@@ -23,12 +23,12 @@ export interface JobsOptions {
   readonly checkProgress?: ProgressStorage;
 }
 
-export interface Jobs {
-  /** For runtimes that drive each job by its deadline. */
-  readonly all: readonly LeaderJob[];
-  /** Calls `tick` of each job. */
+export interface Runners {
+  /** For runtimes that drive each runner by its deadline. */
+  readonly all: readonly Runner[];
+  /** Calls `tick` of each runner. */
   tick(): void;
-  /** Begins no more deliveries, because the member will shut down. The other jobs continue: the next leader resumes them from the store. */
+  /** Begins no more deliveries, because the member will shut down. The other runners continue: the next leader resumes them from the store. */
   drain(): void;
   /** Whether a delivery is running, or its outcome is not stored yet. */
   hasDeliveries(): boolean;
@@ -41,20 +41,20 @@ export interface Jobs {
   problems(): JobProblem[];
 }
 
-export function createJobs(services: LeaderServices, { toleranceMs, hasChecks = true, checkProgress }: JobsOptions = {}): Jobs {
-  const [push, subscriptions] = [new PushJob(services), new SubscriptionJob(services)];
-  const checks = hasChecks ? [new HealthCheckJob(services, checkProgress)] : [];
-  const authors = [new AuthorJob(services, "subscription"), new AuthorJob(services, "target")];
-  const records = [new ExpiryJob(services), new RetirementJob(services)];
-  const all = [...authors, new ScheduleJob(services, { toleranceMs }), ...checks, ...records, subscriptions, push];
+export function createRunners(services: LeaderServices, { toleranceMs, hasChecks = true, checkProgress }: RunnersOptions = {}): Runners {
+  const [push, subscriptions] = [new PushRunner(services), new SubscriptionRunner(services)];
+  const checks = hasChecks ? [new HealthCheckRunner(services, checkProgress)] : [];
+  const authors = [new AuthorRunner(services, "subscription"), new AuthorRunner(services, "target")];
+  const records = [new ExpiryRunner(services), new RetirementRunner(services)];
+  const all = [...authors, new ScheduleRunner(services, { toleranceMs }), ...checks, ...records, subscriptions, push];
   return {
     all,
-    tick: () => all.forEach((job) => job.tick()),
+    tick: () => all.forEach((runner) => runner.tick()),
     drain: () => push.drain(),
     hasDeliveries: () => push.hasDeliveries,
     abandonDeliveries: () => push.abandonDeliveries(),
-    stop: () => all.forEach((job) => job.stop()),
+    stop: () => all.forEach((runner) => runner.stop()),
     stats: () => ({ push: push.stats, subscriptions: subscriptions.stats }),
-    problems: () => all.flatMap((job) => job.problems.list()),
+    problems: () => all.flatMap((runner) => runner.problems.list()),
   };
 }

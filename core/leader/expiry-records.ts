@@ -82,7 +82,7 @@ export function toExpired(instance: Instance, isAnnounced: boolean, expiredAt: n
   };
 }
 
-/** Adds instances to a record. The service counts as down until the job has seen a usable instance. */
+/** Adds instances to a record. The service counts as down until the runner has seen a usable instance. */
 export function withExpired(record: ExpiryRecord | undefined, added: readonly ExpiredInstance[]): ExpiryRecord {
   const ids = new Set(added.map(({ id }) => id));
   const all = [...added, ...(record?.instances ?? []).filter(({ id }) => !ids.has(id))];

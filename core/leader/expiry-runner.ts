@@ -16,7 +16,7 @@ import type { LeaderServices } from "./services.ts";
 import { ExpiryRecorder } from "./expiry-recorder.ts";
 import { EXPIRY_RECORDS, type ExpiryRecord, RECORDS_MAX, encodeRecord, parseRecord, recordKey, segmentOfRecord } from "./expiry-records.ts";
 import { contextAs } from "./runner-context.ts";
-import { LeaderJob, earliest } from "./runner.ts";
+import { Runner, earliest } from "./runner.ts";
 import { SERVICES, hasUsableInstance, incarnationOf, instancesUnder, segmentOfInstance } from "./service-scans.ts";
 
 /** An instance that still exists this long after its expiry has survived it, because a new leader has renewed its lease. */
@@ -26,7 +26,7 @@ const LOGGED_MAX = 20;
 const PAGE_KEYS = 100;
 const EVENTS_BYTES = 64 * 1024;
 
-export class ExpiryJob extends LeaderJob {
+export class ExpiryRunner extends Runner {
   readonly #services: LeaderServices;
   readonly #recorder: ExpiryRecorder;
   readonly #unsubscribe: (() => void) | undefined;

@@ -15,7 +15,7 @@ import { LongRange } from "../store/mvcc/long-range.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import { readKey } from "../replica/read-keys.ts";
-import { LeaderJob } from "./runner.ts";
+import { Runner } from "./runner.ts";
 import { contextAs } from "./runner-context.ts";
 import { SERVICES } from "./service-scans.ts";
 import { needsParsing, parsedKey, parsedStore } from "../recipes/registry/parsed-store.ts";
@@ -30,7 +30,7 @@ export interface ProgressStorage {
   save(progress: readonly CheckProgress[]): void;
 }
 
-export class HealthCheckJob extends LeaderJob {
+export class HealthCheckRunner extends Runner {
   readonly #storage: ProgressStorage | undefined;
   readonly #services: LeaderServices;
   readonly #checks: CheckScheduler;

@@ -1,7 +1,7 @@
 /**
- * For runtimes that sleep: moves the checkpoint past occasional writes that concern no subscription, without the two alarms that the job
+ * For runtimes that sleep: moves the checkpoint past occasional writes that concern no subscription, without the two alarms that the runner
  * would need. It applies only while every subscription has reached the previous revision. If its write is lost, the checkpoint stays
- * behind, so the next write or wake-up runs the job.
+ * behind, so the next write or wake-up runs the runner.
  */
 import { CHECKPOINT_KEY, SUBSCRIPTIONS, checkpointIn, rangeOfSource, subscriptionIn } from "../recipes/push/subscription.ts";
 import { jsonValue } from "../recipes/push/target.ts";
@@ -14,9 +14,9 @@ import type { LeaderServices } from "./services.ts";
 
 /** Writes within this time share a checkpoint. The timer keeps a Durable Object awake, which is billed. */
 const DELAY_MS = 100;
-/** For more frequent writes, the job's checkpoint costs less. */
+/** For more frequent writes, the runner's checkpoint costs less. */
 const INTERVAL_MS_MIN = 1_000;
-/** Each written key is compared with each source. More of them are left to the job, which has an index. */
+/** Each written key is compared with each source. More of them are left to the runner, which has an index. */
 const SOURCES_MAX = 100;
 
 interface Pending {
@@ -47,7 +47,7 @@ export class IdleCheckpoint {
     return this.#pending !== undefined;
   }
 
-  /** Schedules a checkpoint that includes this revision. Returns false if the job has to run instead. */
+  /** Schedules a checkpoint that includes this revision. Returns false if the runner has to run instead. */
   cover({ revision, kvs, parts }: RevisionRecord): boolean {
     const pending = (this.#pending ??= this.#beginAt(revision - 1));
     if (pending === undefined) return false;

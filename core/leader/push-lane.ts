@@ -8,7 +8,7 @@
  *     stepping     `#isStepping`. A wake-up sets `#needsStep`, so that another step follows. Only this state holds `#permits`.
  *     reserving    Idle with `#isReserving`: no connection was free. The permits start a step when they arrive.
  *     backing off  Idle after a failed step. `#dueAtMs` is the time of the retry, which reads the target again.
- *     gone         The queue has no target and no request is in progress. The job has dropped the lane.
+ *     gone         The queue has no target and no request is in progress. The runner has dropped the lane.
  *
  * Requests outlast the step that began them. Each counts in `#requests`, `#inFlight` and `#bytes`, owns its permit, and wakes the lane when
  * it ends. `PushOutcomes` wraps each request (`run`) to record its result, and each take (`acknowledgeWith`) to add the accepted receipts.
@@ -39,7 +39,7 @@ import type { KeyValue } from "../store/command.ts";
 import { readKey } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
 import { contextOfAuthor } from "./runner-context.ts";
-import type { JobProblems } from "./runner-problems.ts";
+import type { RunnerProblems } from "./runner-problems.ts";
 import { removeErrorsIfEmpty } from "./message-errors.ts";
 import { type Attempt, attempt, checkWithPermit, connectionKey } from "./push-attempt.ts";
 import { isDown, nextRequestAtMs, persistentFailure } from "./push-health.ts";
@@ -67,7 +67,7 @@ export interface LaneHost {
   readonly root: RecipeContext;
   readonly stats: PushStats;
   /** By the name of the queue. */
-  readonly problems: JobProblems;
+  readonly problems: RunnerProblems;
   /** Fires when the member shuts down. */
   readonly stopped: AbortSignal;
   /** Whether new work may begin. */

@@ -18,7 +18,7 @@ import { hasKeys, scanKeys } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
 import { AwaitedGroups, readAwaitedGroup } from "./awaited-groups.ts";
 import { contextAs } from "./runner-context.ts";
-import { LeaderJob, earliest } from "./runner.ts";
+import { Runner, earliest } from "./runner.ts";
 import { type LaneHost, PushLane } from "./push-lane.ts";
 import { PushStats } from "./push-stats.ts";
 
@@ -28,14 +28,14 @@ const PAGE_KEYS = 500;
 /** After a sleep, the history is read if it has at most this many revisions for each target. Otherwise reading the queues costs less. */
 const REVISIONS_PER_TARGET = 16;
 
-export class PushJob extends LeaderJob {
+export class PushRunner extends Runner {
   readonly stats: PushStats = new PushStats();
   readonly #services: LeaderServices;
   readonly #laneHost: Omit<LaneHost, "onGone">;
   /** By the name of the queue. */
   readonly #lanes = new Map<string, PushLane>();
   readonly #awaited = new AwaitedGroups();
-  /** Open while the job is active. */
+  /** Open while the runner is active. */
   #watcher: Watcher | undefined;
   #isReading = false;
   /** Revision up to which the lanes know of all changes; 0: they have to be loaded. */
@@ -101,7 +101,7 @@ export class PushJob extends LeaderJob {
     return hasKeys(store, oneKey(targetKey(queue))) && !pendingRanges(queue).some((range) => hasKeys(store, range));
   }
 
-  /** While the job is active, each lane has its own timer. */
+  /** While the runner is active, each lane has its own timer. */
   protected get nextAtMs(): number | null {
     return this.#watcher === undefined ? earliest(Array.from(this.#lanes.values(), ({ dueAtMs }) => dueAtMs)) : null;
   }

@@ -11,7 +11,7 @@ import { hasKeys, readKey } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
 import { parseRecord, recordKey } from "./expiry-records.ts";
 import { contextAs } from "./runner-context.ts";
-import { LeaderJob } from "./runner.ts";
+import { Runner } from "./runner.ts";
 import { SERVICES, countInstances, instanceAt, instancesUnder, segmentOfInstance } from "./service-scans.ts";
 import { RETIREMENTS, readStatements, retirementKey } from "./service-statements.ts";
 
@@ -19,7 +19,7 @@ const EVENTS_BYTES = 64 * 1024;
 /** Keys that are reviewed between two pauses. */
 const KEYS_AT_ONCE = 100;
 
-export class RetirementJob extends LeaderJob {
+export class RetirementRunner extends Runner {
   readonly #services: LeaderServices;
   /** Of the retirements and of the instances; none while no service is retired. */
   #watchers: readonly Watcher[] = [];

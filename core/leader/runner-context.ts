@@ -1,4 +1,4 @@
-/** The store for background jobs. They write as a user, because anonymous writes are refused while authentication is on. */
+/** The store for runners. They write as a user, because anonymous writes are refused while authentication is on. */
 import { QuorateError } from "../errors.ts";
 import type { RecipeContext } from "../recipes/client-port.ts";
 import type { Author, AuthorScope } from "../recipes/push/author.ts";

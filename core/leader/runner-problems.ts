@@ -1,11 +1,11 @@
-/** What has stopped or keeps failing in one job, as far as this member has seen while it leads. */
+/** What has stopped or keeps failing among the jobs of one runner, as far as this member has seen while it leads. */
 import { isQuorateError } from "../errors.ts";
 
 export type JobKind = "schedule" | "check" | "subscription" | "target";
 
 export interface JobProblem {
   readonly job: JobKind;
-  /** Name of the schedule, subscription, instance or queue; null if the whole job is affected. */
+  /** Name of the schedule, subscription, instance or queue; null if the whole runner is affected. */
   readonly subject: string | null;
   readonly problem: string;
 }
@@ -24,22 +24,22 @@ interface ProblemServices {
   readonly onWarning?: ((message: string, details: Record<string, unknown>) => void) | undefined;
 }
 
-export class JobProblems {
+export class RunnerProblems {
   readonly #services: ProblemServices;
-  readonly #job: JobKind;
+  readonly #kind: JobKind;
   readonly #reported = new Map<string | null, string>();
   /** Consecutive errors, with the last one if they are persistent. */
   readonly #failures = new Map<string | null, { readonly sinceMs: number; readonly count: number; readonly problem: string | undefined }>();
 
-  constructor(services: ProblemServices, job: JobKind) {
+  constructor(services: ProblemServices, kind: JobKind) {
     this.#services = services;
-    this.#job = job;
+    this.#kind = kind;
   }
 
   list(): JobProblem[] {
     return [...new Set([...this.#reported.keys(), ...this.#failures.keys()])].flatMap((subject) => {
       const problem = this.get(subject);
-      return problem === undefined ? [] : [{ job: this.#job, subject, problem }];
+      return problem === undefined ? [] : [{ job: this.#kind, subject, problem }];
     });
   }
 
@@ -92,7 +92,7 @@ export class JobProblems {
   #logChange(subject: string | null, before: string | undefined): void {
     const problem = this.get(subject);
     if ((problem === undefined) === (before === undefined)) return;
-    const what = subject === null ? `the job that runs ${LABELS[this.#job]}s` : `a ${LABELS[this.#job]}`;
+    const what = subject === null ? `the job that runs ${LABELS[this.#kind]}s` : `a ${LABELS[this.#kind]}`;
     this.#services.onWarning?.(`${what} ${problem === undefined ? "has recovered" : "has a problem"}`, {
       name: subject ?? undefined,
       problem,

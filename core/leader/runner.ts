@@ -1,6 +1,6 @@
 /**
- * The runner of a background job. It owns leadership, pending work, backoff and errors; a subclass only begins what is due. A job's state is
- * in the store, so it can be dropped and created again at any time.
+ * A runner does one kind of the leader's background work. This class owns leadership, pending work, backoff and errors; a subclass only
+ * begins what is due. A runner's state is in the store, so it can be dropped and created again at any time.
  */
 import { isQuorateError } from "../errors.ts";
 import { readOf } from "../recipes/requests.ts";
@@ -8,53 +8,53 @@ import type { KeyRange, KeyValue } from "../store/command.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import { hasKeys } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
-import { type JobKind, JobProblems } from "./runner-problems.ts";
+import { type JobKind, RunnerProblems } from "./runner-problems.ts";
 import { areJobsPaused } from "./restore-keys.ts";
 
 /** The delay after an error doubles up to a maximum, which is higher where each retry costs an alarm. */
 const RETRY_MS = { first: 250, timer: 2_000, alarm: 60_000 };
 /** Limits of the timer for work that becomes due during `runDue`. */
 const TIMER_MS = { min: 50, max: 60_000 };
-/** Declarations that are inspected on each wake-up. With more of them, the job is run instead. */
+/** Declarations that are inspected on each wake-up. With more of them, the runner is run instead. */
 const INSPECTED_MAX = 100;
 
 /**
- * What a job may do now. The first state that applies holds. Work that has begun continues in all of them but `stopped`.
+ * What a runner may do now. The first state that applies holds. Work that has begun continues in all of them but `stopped`.
  * - `stopped`: the member shuts down. This is final.
- * - `inactive`: nothing drives the job. With `tick`, this member does not lead, or is draining. With `runDue`, no call is in progress, or
+ * - `inactive`: nothing drives the runner. With `tick`, this member does not lead, or is draining. With `runDue`, no call is in progress, or
  *   its signal has fired.
- * - `paused`: see `isPaused`. The job is reset once, and has no deadline.
- * - `running`: it begins the work that is due, unless the whole job backs off after an error.
+ * - `paused`: see `isPaused`. The runner is reset once, and has no deadline.
+ * - `running`: it begins the work that is due, unless the whole runner backs off after an error.
  */
-type JobState = "stopped" | "inactive" | "paused" | "running";
+type RunnerState = "stopped" | "inactive" | "paused" | "running";
 
-export abstract class LeaderJob {
-  readonly problems: JobProblems;
+export abstract class Runner {
+  readonly problems: RunnerProblems;
   readonly #services: LeaderServices;
   readonly #declarations: KeyRange;
   readonly #stopping = new AbortController();
   /** Everything that is in progress. None rejects. */
   readonly #work = new Set<Promise<void>>();
   #driver: "timer" | "alarm" = "timer";
-  /** The job is `inactive` once this fires, and while there is none. */
+  /** The runner is `inactive` once this fires, and while there is none. */
   #activeUntil: AbortSignal | undefined;
-  /** Set while the whole job backs off. */
+  /** Set while the whole runner backs off. */
   #retryAtMs: number | null = null;
-  /** Whether `beginDue` has last found the job `paused`, and has therefore reset it. */
+  /** Whether `beginDue` has last found the runner `paused`, and has therefore reset it. */
   #wasPaused = false;
-  /** Whether `tick` no longer makes the job active. */
+  /** Whether `tick` no longer makes the runner active. */
   #isDraining = false;
   /** Ends the current wait of `runDue`. */
   #endWait: (() => void) | undefined;
 
-  /** @param declarations the keys without which the job has nothing to do */
+  /** @param declarations the keys without which the runner has nothing to do */
   constructor(services: LeaderServices, kind: JobKind, declarations: KeyRange) {
     this.#services = services;
     this.#declarations = declarations;
-    this.problems = new JobProblems(services, kind);
+    this.problems = new RunnerProblems(services, kind);
   }
 
-  /** Begins the work that is due, and passes it to `track`. Must be cheap if there is none. An error restarts the job. */
+  /** Begins the work that is due, and passes it to `track`. Must be cheap if there is none. An error restarts the runner. */
   protected abstract begin(): void;
   /** Closes watchers and timers, and forgets what was read. The next `begin` starts again from the store. */
   protected abstract reset(): void;
@@ -62,15 +62,15 @@ export abstract class LeaderJob {
   protected abstract get nextAtMs(): number | null;
   /** Called at the end of `runDue`, after which the process may be suspended or dropped. */
   protected beforeSleep(): void {}
-  /** For runtimes that sleep: whether a revision may give the job work, so that an alarm has to be set. Synchronous and cheap. */
+  /** For runtimes that sleep: whether a revision may give the runner work, so that an alarm has to be set. Synchronous and cheap. */
   abstract isConcernedBy(record: RevisionRecord): boolean;
 
-  /** Whether the store has anything that this job looks after. Reads at most one key. */
+  /** Whether the store has anything that this runner looks after. Reads at most one key. */
   get hasAny(): boolean {
     return hasKeys(this.#services.member.store, this.#declarations);
   }
 
-  /** For a runtime that wakes up without an alarm, which may have been lost: false if only a write can give the job work. */
+  /** For a runtime that wakes up without an alarm, which may have been lost: false if only a write can give the runner work. */
   get mayHaveWork(): boolean {
     const { kvs, more } = this.#services.member.store.range(
       readOf(this.#declarations, { limit: INSPECTED_MAX, keysOnly: true, skipCount: true }),
@@ -78,7 +78,7 @@ export abstract class LeaderJob {
     return (more || !kvs.every((kv) => this.isIdle(kv))) && !this.isPaused;
   }
 
-  /** Whether the job must not run, because all jobs of the store are paused. */
+  /** Whether the runner must not run, because the jobs of the store are paused. */
   protected get isPaused(): boolean {
     return areJobsPaused(this.#services.member.store);
   }
@@ -88,7 +88,7 @@ export abstract class LeaderJob {
     return false;
   }
 
-  /** When the job has to run next, by the store's clock; null if it has no deadline. */
+  /** When the runner has to run next, by the store's clock; null if it has no deadline. */
   get dueAtMs(): number | null {
     return this.#retryAtMs ?? (this.#wasPaused ? null : this.nextAtMs);
   }
@@ -98,7 +98,7 @@ export abstract class LeaderJob {
     return this.#work.size > 0;
   }
 
-  /** For long-lived processes. Begins due work while this member leads, and resets the job when it no longer does. Never throws. */
+  /** For long-lived processes. Begins due work while this member leads, and resets the runner when it no longer does. Never throws. */
   tick(): void {
     const { member } = this.#services;
     const mayRun = !this.#isDraining && member.status().leaderId === member.memberId;
@@ -155,7 +155,7 @@ export abstract class LeaderJob {
     return this.#stopping.signal;
   }
 
-  /** Whether the job is driven by `tick`, so that its timers still fire when no new work may begin. */
+  /** Whether the runner is driven by `tick`, so that its timers still fire when no new work may begin. */
   protected get isLongLived(): boolean {
     return this.#driver === "timer";
   }
@@ -165,13 +165,13 @@ export abstract class LeaderJob {
     return this.#state === "running";
   }
 
-  get #state(): JobState {
+  get #state(): RunnerState {
     if (this.stopped.aborted) return "stopped";
     if (this.#activeUntil === undefined || this.#activeUntil.aborted) return "inactive";
     return this.isPaused ? "paused" : "running";
   }
 
-  /** Calls `begin`, if work may begin and the job is not backing off. Never throws. */
+  /** Calls `begin`, if work may begin and the runner is not backing off. Never throws. */
   protected beginDue(): void {
     const isBackingOff = this.#retryAtMs !== null && this.#retryAtMs > this.#services.host.clockMs();
     if (isBackingOff) return;
@@ -211,7 +211,7 @@ export abstract class LeaderJob {
     return this.#services.host.clockMs() + Math.min(RETRY_MS.first * 2 ** (count - 1), RETRY_MS[this.#driver]);
   }
 
-  /** Resets the whole job after an error, and begins again after a delay. */
+  /** Resets the whole runner after an error, and begins again after a delay. */
   protected restartAfter(error: unknown): void {
     this.reset();
     this.#retryAtMs = this.backOff(null, error);

@@ -1,4 +1,4 @@
-/** Background jobs while authentication is on. */
+/** Runners while authentication is on. */
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { LocalMember } from "../../test/helpers/local-member.ts";
 import { localServices } from "../../test/helpers/local-services.ts";
@@ -15,9 +15,9 @@ import { SYNC_SCAN_MAX } from "../store/mvcc/long-range.ts";
 import { Scope } from "../tokens/scope.ts";
 import { AuthorisedMember } from "../access/authorised-member.ts";
 import { MemberStore } from "../api/member-store.ts";
-import { HealthCheckJob } from "./health-check-runner.ts";
+import { HealthCheckRunner } from "./health-check-runner.ts";
 import { contextAs } from "./runner-context.ts";
-import { LATE_TIMER_TOLERANCE_MS, ScheduleJob } from "./schedule-runner.ts";
+import { LATE_TIMER_TOLERANCE_MS, ScheduleRunner } from "./schedule-runner.ts";
 import type { V1Services } from "../api/v1/framework/services.ts";
 import type { JobRefusal } from "./services.ts";
 import { schedulerOn } from "../../test/helpers/manual-loop.ts";
@@ -69,9 +69,9 @@ const putOf = (key: Bytes, value: Bytes): CommandBody => ({
   ignoreLease: false,
 });
 
-async function run(job: ScheduleJob, seconds: number): Promise<void> {
+async function run(runner: ScheduleRunner, seconds: number): Promise<void> {
   for (let n = 0; n <= seconds * 2; n++) {
-    await job.runDue(new AbortController().signal);
+    await runner.runDue(new AbortController().signal);
     member.advance(500);
   }
 }
@@ -86,10 +86,10 @@ describe("a schedule", () => {
   ] as const)(
     "with catchUp %s and an interval of %i ms, whose first alarm is %i ms late, sends %i",
     async (catchUp, everyMs, lateMs, count) => {
-      const job = new ScheduleJob(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
+      const runner = new ScheduleRunner(services, { toleranceMs: LATE_TIMER_TOLERANCE_MS });
       await putSchedule(contextAs(services, "root"), "s", { ...EVERY, everyMs, catchUp });
       member.advance(everyMs + lateMs);
-      for (let n = 0; n < 3; n++) await job.runDue(new AbortController().signal);
+      for (let n = 0; n < 3; n++) await runner.runDue(new AbortController().signal);
       expect(messages()).toBe(count);
     },
   );
@@ -99,21 +99,21 @@ describe("a schedule", () => {
     const daily = { ...EVERY, everyMs: 86_400_000, queue: "daily" };
     for (let n = 0; n < 30; n++) await putSchedule(context, `daily-${n}`, daily);
     await putSchedule(context, "s", EVERY);
-    const job = new ScheduleJob(services);
-    await run(job, 1);
+    const runner = new ScheduleRunner(services);
+    await run(runner, 1);
     using range = vi.spyOn(MemberStore.prototype, "range");
     const before = messages();
-    await run(job, 3);
+    await run(runner, 3);
     const keys = range.mock.settledResults.flatMap((one) => (one.type === "fulfilled" ? one.value.kvs.map(({ key }) => key) : []));
     expect(keys.filter((key) => key.includes("daily"))).toEqual([]);
     expect(messages() - before).toBeGreaterThanOrEqual(3);
 
     await putSchedule(context, "daily-0", { ...EVERY, queue: "changed" });
     await deleteSchedule(context, "daily-1");
-    await run(job, 2);
+    await run(runner, 2);
     expect(messages("changed")).toBe(2);
     member.advance(daily.everyMs);
-    await run(job, 1);
+    await run(runner, 1);
     expect(messages("daily")).toBe(28);
   });
 
@@ -121,7 +121,7 @@ describe("a schedule", () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
     const declare = (author: string) => putSchedule(contextAs(services, author), "s", EVERY, { author });
     await declare("root");
-    await new ScheduleJob(services).runDue(new AbortController().signal);
+    await new ScheduleRunner(services).runDue(new AbortController().signal);
     const { nextAtMs } = stored();
     const first = await declare("u");
     expect(stored()).toMatchObject({ by: "u", nextAtMs });
@@ -130,23 +130,23 @@ describe("a schedule", () => {
 
   test("runs with its author's permissions, until these are revoked", async () => {
     await enable("/quorate/schedules/", "/quorate/queues/q/");
-    const job = new ScheduleJob(services);
+    const runner = new ScheduleRunner(services);
     await putSchedule(contextAs(services, "u"), "s", EVERY);
-    await run(job, 3);
+    await run(runner, 3);
     const before = messages();
     expect(before).toBeGreaterThan(1);
     expect(stored()).toMatchObject({ by: "u", problem: null });
 
     await putSchedule(contextAs(services, "root"), "other", { ...EVERY, queue: "other" });
     await change({ op: "roleRevoke", name: "r", key: allOf("/quorate/queues/q/").key, end: allOf("/quorate/queues/q/").end });
-    await run(job, 3);
+    await run(runner, 3);
     expect(messages()).toBe(before);
     expect(messages("other")).toBeGreaterThan(1);
     expect(refusals).toMatchObject([{ job: "schedule", subject: "s", user: "u" }]);
     expect(stored()).toMatchObject({ by: "u", problem: expect.stringContaining("u no longer has the rights") });
 
     await putSchedule(contextAs(services, "root"), "s", EVERY);
-    await run(job, 3);
+    await run(runner, 3);
     expect(messages()).toBeGreaterThan(before);
   });
 
@@ -154,23 +154,23 @@ describe("a schedule", () => {
     const context = contextAs(services, "root");
     await setQueue(context, "q", { maxLength: 1 });
     await putSchedule(context, "s", EVERY);
-    const job = new ScheduleJob(services);
-    await run(job, 3);
-    expect([job.dueAtMs, job.problems.get("s")]).toEqual([null, "its queue q is full"]);
+    const runner = new ScheduleRunner(services);
+    await run(runner, 3);
+    expect([runner.dueAtMs, runner.problems.get("s")]).toEqual([null, "its queue q is full"]);
     await takeMessages(context, "q", { pop: true });
-    await run(job, 0);
-    expect([messages(), job.problems.list()]).toEqual([1, []]);
-    await run(job, 3);
+    await run(runner, 0);
+    expect([messages(), runner.problems.list()]).toEqual([1, []]);
+    await run(runner, 3);
     await deleteSchedule(context, "s");
-    await run(job, 0);
-    expect(job.problems.list()).toEqual([]);
+    await run(runner, 0);
+    expect(runner.problems.list()).toEqual([]);
   });
 
   test("stops when its author is deleted", async () => {
     await enable("/quorate/");
     await putSchedule(contextAs(services, "u"), "s", EVERY);
     await change({ op: "userDelete", name: "u" });
-    await run(new ScheduleJob(services), 3);
+    await run(new ScheduleRunner(services), 3);
     expect(messages()).toBe(0);
     expect(refusals).toHaveLength(1);
   });
@@ -187,7 +187,7 @@ describe("a schedule", () => {
     ];
     for (const write of writes) {
       await asU.propose(write);
-      await run(new ScheduleJob(services), 2);
+      await run(new ScheduleRunner(services), 2);
       expect(messages()).toBe(0);
     }
     expect(refusals.map(({ user }) => user)).toEqual(["u", "u", "u"]);
@@ -205,7 +205,7 @@ describe("a schedule", () => {
       success: [putOp(SCHEDULE, utf8Encode(JSON.stringify({ ...EVERY, nextAtMs: null, problem: null })))],
       failure: [],
     });
-    await run(new ScheduleJob(services), 3);
+    await run(new ScheduleRunner(services), 3);
     expect(messages()).toBe(0);
     expect(stored()["problem"]).toContain("token");
   });
@@ -217,7 +217,7 @@ describe("a schedule", () => {
   ])("that was written before authentication was enabled %s", async (_, prefixes, least) => {
     await putSchedule(contextAs(services, ""), "s", EVERY);
     await enable(...prefixes);
-    await run(new ScheduleJob(services), 3);
+    await run(new ScheduleRunner(services), 3);
     expect(Math.min(1, messages())).toBe(least);
     expect(refusals).toHaveLength(1 - least);
     expect((await readSchedule(contextAs(services, "root"), "s"))!.problem === null).toBe(least === 1);
@@ -230,9 +230,9 @@ test("the result of a health check is written", async () => {
   const check = { url: "tcp://127.0.0.1:1", interval: "1s", failAfter: 2 };
   const value = utf8Encode(JSON.stringify({ address: "a", check }));
   await new AuthorisedMember(member, { user: "root" }).propose(putOf(key, value));
-  const job = new HealthCheckJob(services);
+  const runner = new HealthCheckRunner(services);
   for (let n = 0; n < 5; n++) {
-    job.tick();
+    runner.tick();
     member.advance(1_000);
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -245,9 +245,9 @@ test("a health check is found among more instances than one time slice scans", a
   const checked = putOp(keyOf("last"), ascii('{"address":"a","check":{"url":"tcp://127.0.0.1:1","interval":"1s"}}'));
   await member.propose({ kind: "txn", ...txnOf([], [...others, checked]) });
   let yields = 0;
-  const job = new HealthCheckJob({ ...services, scheduler: schedulerOn(() => Promise.resolve(void yields++)) });
+  const runner = new HealthCheckRunner({ ...services, scheduler: schedulerOn(() => Promise.resolve(void yields++)) });
   for (let n = 0; n < 8; n++) {
-    job.tick();
+    runner.tick();
     member.advance(1_000);
     await new Promise((resolve) => setImmediate(resolve));
   }
@@ -269,16 +269,16 @@ describe("a schedule that was written with a scoped token", () => {
     test.each([
       ["the token", () => member.propose(putOf(ascii(`/quorate/tokens/revoked/${ID}`), EMPTY), rootNow())],
       ["its key", () => newKey("second")],
-    ])("runs after the token has expired, and stops when the job finds %s revoked", async (_, revoke) => {
+    ])("runs after the token has expired, and stops when the runner finds %s revoked", async (_, revoke) => {
       if (user !== "") await enable("/quorate/");
       await newKey("first");
-      const job = new ScheduleJob(services);
+      const runner = new ScheduleRunner(services);
       const forged = { ...EVERY, nextAtMs: null, problem: null, by: "root", token: { id: "other", kid: "first" } };
       await withToken(user).store.txn(txnOf([], [putOp(SCHEDULE, utf8Encode(JSON.stringify(forged)))]));
-      await run(job, 2);
+      await run(runner, 2);
       expect(messages()).toBe(2);
       await revoke();
-      await run(job, 3);
+      await run(runner, 3);
       expect([messages(), stored()["problem"]]).toEqual([2, expect.stringContaining("has been revoked")]);
       expect(refusals).toMatchObject([{ job: "schedule", subject: "s" }]);
     });

@@ -7,7 +7,7 @@
  * have been written. Without that memory or history, a run reads all again. A schedule whose queue is full has no deadline: a write to
  * that queue makes it due. So does a dead letter, which is recorded as the outcome of its run.
  *
- * The job is in one of these states:
+ * The runner is in one of these states:
  *
  *     unloaded  `#dueMs` is undefined, so the next run reads all schedules. `reset` returns here, after an error or a loss of leadership.
  *     waiting   `#dueMs` has the deadlines as of the revision `#seen`, and `#nextAtMs` is not after any of them. A write sets one to 0.
@@ -28,7 +28,7 @@ import { isTokenRevoked } from "../access/revoked-tokens.ts";
 import { SCHEDULES, couldMisuse } from "../access/schedule-author.ts";
 import { hasKeys, readKey } from "../replica/read-keys.ts";
 import { TOKEN_REVOKED, contextAs } from "./runner-context.ts";
-import { LeaderJob, earliest } from "./runner.ts";
+import { Runner, earliest } from "./runner.ts";
 import { isDeadLetter, isQueueFull, problemOfRuns, readMaxLength } from "./schedule-state.ts";
 import { changesAfter } from "../replica/recent-changes.ts";
 import type { LeaderServices } from "./services.ts";
@@ -41,7 +41,7 @@ const KEYS_READ_SINGLY_MAX = 100;
 /** Tolerance where timers can be a minute late in normal operation: alarms of Durable Objects, and hidden pages. */
 export const LATE_TIMER_TOLERANCE_MS = 90_000;
 
-export class ScheduleJob extends LeaderJob {
+export class ScheduleRunner extends Runner {
   readonly #services: LeaderServices;
   readonly #context: RecipeContext;
   /** When the next schedule is due; null if nothing is due until a schedule is written. */
@@ -104,7 +104,7 @@ export class ScheduleJob extends LeaderJob {
 
   #check(): void {
     const firstMs = earliest(this.#dueMs?.values() ?? []) ?? Infinity;
-    assert((this.#nextAtMs ?? Infinity) <= firstMs, () => `a schedule is due at ${firstMs}, but the job waits until ${this.#nextAtMs}`);
+    assert((this.#nextAtMs ?? Infinity) <= firstMs, () => `a schedule is due at ${firstMs}, but the runner waits until ${this.#nextAtMs}`);
   }
 
   async #fireDue(): Promise<void> {
@@ -139,7 +139,7 @@ export class ScheduleJob extends LeaderJob {
     this.problems.recordSuccess(null);
   }
 
-  /** Notes the current queue and problem of a schedule, or that it is deleted. The push job reports the problems of targets. */
+  /** Notes the current queue and problem of a schedule, or that it is deleted. The push runner reports the problems of targets. */
   #review(name: string): void {
     const kv = readKey(this.#services.member.store, scheduleKey(name));
     if (kv === undefined) {
@@ -231,7 +231,7 @@ export class ScheduleJob extends LeaderJob {
 
 /**
  * Stops the schedules of revoked tokens. Call this after each revocation: its entry in the list may have expired by their next run. One that
- * is written at the same time is stopped by the job, which looks at every schedule that changes.
+ * is written at the same time is stopped by the runner, which looks at every schedule that changes.
  */
 export function stopRevokedSchedules(services: LeaderServices): Promise<void> {
   return stopSchedules(contextAs(services, ROOT), {

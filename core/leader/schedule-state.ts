@@ -1,4 +1,4 @@
-/** Reads the outcomes and problems of schedules from a member's own store, for the job and for the API. Checks no permission of the caller. */
+/** Reads the outcomes and problems of schedules from a member's own store, for the runner and for the API. Checks no permission of the caller. */
 import type { Bytes } from "../bytes/bytes.ts";
 import { isName } from "../recipes/names.ts";
 import { targetKeys } from "../recipes/push/target-keys.ts";

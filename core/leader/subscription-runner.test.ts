@@ -12,17 +12,17 @@ import type { AuthChange } from "../store/auth/auth-change.ts";
 import type { Operation } from "../store/command.ts";
 import type { V1Services } from "../api/v1/framework/services.ts";
 import { contextAs } from "./runner-context.ts";
-import { SubscriptionJob } from "./subscription-runner.ts";
+import { SubscriptionRunner } from "./subscription-runner.ts";
 import { readKey } from "../replica/read-keys.ts";
 
 const MESSAGES = keysUnder(ascii("/quorate/queues/q/i/"));
 let member: LocalMember;
 let services: V1Services;
-let job: SubscriptionJob;
+let runner: SubscriptionRunner;
 beforeEach(() => {
   member = new LocalMember();
   services = localServices(member, { onInternalError: (error) => expect.unreachable(String(error)) });
-  job = new SubscriptionJob(services);
+  runner = new SubscriptionRunner(services);
 });
 
 const root = () => contextAs(services, "root");
@@ -31,13 +31,13 @@ const put = (key: string, value = "v") => write(putOp(key as Bytes, value as Byt
 const remove = (prefix: string) => write(deleteOp(keysUnder(ascii(prefix))));
 const declare = (source: object, more = {}, name = "s") => put(subscriptionKey(name), JSON.stringify({ source, queue: "q", ...more }));
 const compact = () => member.propose({ kind: "compact", revision: member.store.revision });
-const run = (one = job) => one.runDue(new AbortController().signal);
+const run = (one = runner) => one.runDue(new AbortController().signal);
 const events = () => member.store.range(readOf(MESSAGES)).kvs.map(({ value }) => JSON.parse(utf8Decode(value)) as SubscriptionEvent);
 const keys = () => events().map((one) => ("key" in one ? one.key : one.type));
 
 function restart(): void {
-  job.stop();
-  job = new SubscriptionJob(services);
+  runner.stop();
+  runner = new SubscriptionRunner(services);
 }
 
 /** Runs alarms until none is set. */
@@ -48,7 +48,7 @@ async function untilAsleep(): Promise<void> {
   }
 }
 
-describe("SubscriptionJob", () => {
+describe("SubscriptionRunner", () => {
   test("a subscription to dead letters follows checkpoints, except those of a release before 0.4", async () => {
     await declare({ dead: "jobs" });
     await put(`/quorate/queues/jobs/x/${"1".repeat(20)}#1`, "written by hand");
@@ -67,7 +67,7 @@ describe("SubscriptionJob", () => {
     for (const name of names) await put(name);
     await declare({ prefix: "a/" });
     await remove("a/");
-    await Promise.all([run(), run(new SubscriptionJob(services))]);
+    await Promise.all([run(), run(new SubscriptionRunner(services))]);
     expect(keys()).toEqual(names);
   });
 
@@ -90,7 +90,7 @@ describe("SubscriptionJob", () => {
     for (const key of ["a/1", "a/2"]) await put(key);
     await compact();
     await put("a/3");
-    await Promise.all([run(), run(new SubscriptionJob(services))]);
+    await Promise.all([run(), run(new SubscriptionRunner(services))]);
     restart();
     await untilAsleep();
     expect(keys()).toEqual(["reset", "a/3"]);
@@ -117,7 +117,7 @@ describe("SubscriptionJob", () => {
     for (const key of ["/quorate/targets/q", "/quorate/queues/q/target", "a"]) await put(key);
     await untilAsleep();
     expect(keys()).toEqual(["a"]);
-    expect(job.stats).toEqual({ subscriptions: 2, held: 0, messages: 1, resets: 0 });
+    expect(runner.stats).toEqual({ subscriptions: 2, held: 0, messages: 1, resets: 0 });
     await write(deleteOp(oneKey(subscriptionKey("s"))));
     await untilAsleep();
     expect(member.store.range(readOf(CURSORS)).kvs).toEqual([]);
@@ -174,7 +174,7 @@ describe("SubscriptionJob", () => {
     await declare({ prefix: "a/" }, { by: "u" });
     await put("a/1");
     await run();
-    expect([keys(), job.stats.held]).toEqual([[], 1]);
+    expect([keys(), runner.stats.held]).toEqual([[], 1]);
     await change(grant("a/"));
     await untilAsleep();
     expect(keys()).toEqual(["a/1"]);
@@ -182,7 +182,7 @@ describe("SubscriptionJob", () => {
 });
 
 test("without subscriptions, a run ends and nothing is due", async () => {
-  expect(await job.runDue(new AbortController().signal)).toBeNull();
+  expect(await runner.runDue(new AbortController().signal)).toBeNull();
 });
 
 describe("after its history is compacted, a subscription", () => {

@@ -29,7 +29,7 @@ import { readKey } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
 import { IdleCheckpoint, isCaughtUp } from "./idle-checkpoint.ts";
 import { contextAs } from "./runner-context.ts";
-import { LeaderJob, earliest } from "./runner.ts";
+import { Runner, earliest } from "./runner.ts";
 import { type FeedStep, SubscriptionFeed } from "./subscription-feed.ts";
 import { feedProblem, permissionProblem, readCheckpoint } from "./subscription-state.ts";
 
@@ -49,9 +49,9 @@ export interface SubscriptionStats {
   readonly resets: number;
 }
 
-export class SubscriptionJob extends LeaderJob {
+export class SubscriptionRunner extends Runner {
   readonly #services: LeaderServices;
-  /** Watches the declarations; undefined while the job is not started. */
+  /** Watches the declarations; undefined while the runner is not started. */
   #declarations: Watcher | undefined;
   /** By the key of the declaration. */
   readonly #feeds = new Map<Bytes, SubscriptionFeed>();
@@ -130,7 +130,7 @@ export class SubscriptionJob extends LeaderJob {
 
   protected begin(): void {
     const { member, host } = this.#services;
-    // Without subscriptions, the job has no watcher: any watcher makes every write a little slower.
+    // Without subscriptions, the runner has no watcher: any watcher makes every write a little slower.
     if (this.#declarations === undefined && this.#emptyAt === member.store.revision) return;
     if (this.#declarations !== undefined || this.#hasOrphans || this.hasAny) this.#followDeclarations();
     this.#followAuth();
@@ -269,7 +269,7 @@ export class SubscriptionJob extends LeaderJob {
     const { store } = member;
     if (this.#isCheckpointing || this.#feeds.size === 0 || store.revision <= this.#checkpointed) return;
     if (this.#checkpointAtMs === null && (this.#idleCheckpoint.isPending || !this.mayHaveWork)) return;
-    // After a compaction, only this job's watchers know that nothing was lost.
+    // After a compaction, only this runner's watchers know that nothing was lost.
     const isUrgent =
       store.compactedRevision > this.#checkpointed && this.#urgentFor !== store.compactedRevision && this.#running.size === 0;
     this.#checkpointAtMs ??= host.clockMs() + CHECKPOINT_MS;

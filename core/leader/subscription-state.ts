@@ -1,4 +1,4 @@
-/** Reads the state of subscriptions from a member's own store, for the job and for the API. Checks no permission of the caller. */
+/** Reads the state of subscriptions from a member's own store, for the runner and for the API. Checks no permission of the caller. */
 import {
   CHECKPOINT_KEY,
   type Checkpoint,

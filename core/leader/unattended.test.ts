@@ -15,11 +15,11 @@ import { createApp } from "../api/app/create-app.ts";
 import { TokenIssuer } from "../access/token-issuer.ts";
 import type { V1Services } from "../api/v1/framework/services.ts";
 import { v1Routes } from "../api/v1/routes.ts";
-import { type Jobs, createJobs } from "./create-runners.ts";
+import { type Runners, createRunners } from "./create-runners.ts";
 import { findJobProblems } from "../health/find-problems.ts";
 import { contextAs } from "./runner-context.ts";
 import { earliest } from "./runner.ts";
-import { PushJob } from "./push-runner.ts";
+import { PushRunner } from "./push-runner.ts";
 import { PAUSED_KEY } from "./restore-keys.ts";
 import { attenuate } from "../tokens/scoped-token.ts";
 
@@ -30,7 +30,7 @@ const MESSAGES = keysUnder(ascii("/quorate/queues/s/i/"));
 let member: LocalMember;
 let services: V1Services;
 let app: ReturnType<typeof createApp>["app"];
-let jobs: Jobs;
+let runners: Runners;
 let pushed: number;
 let warnings: string[];
 
@@ -53,9 +53,9 @@ beforeEach(async () => {
     bodyBytesMax: 1e6,
     onError: (error) => expect.unreachable(String(error)),
   }).app;
-  jobs = createJobs(services);
+  runners = createRunners(services);
 });
-afterEach(() => jobs.stop());
+afterEach(() => runners.stop());
 
 const issue = () => new TokenIssuer(services).issue({ user: "root" }, { allow: ALLOW, ttlMs: HOUR });
 const write = (operation: Operation) => contextAs(services, "root").store.txn(txnOf([], [operation]));
@@ -71,11 +71,11 @@ async function call(method: string, path: string, body?: object, token?: string)
   return JSON.parse(text || "{}") as object;
 }
 
-/** Advances the clock and runs all jobs. Returns their next deadline. */
+/** Advances the clock and runs all runners. Returns their next deadline. */
 async function runAfter(ms: number): Promise<number | null> {
   member.advance(ms);
   const deadlines = [];
-  for (const job of jobs.all) deadlines.push(await job.runDue(new AbortController().signal));
+  for (const runner of runners.all) deadlines.push(await runner.runDue(new AbortController().signal));
   return earliest(deadlines);
 }
 
@@ -137,10 +137,10 @@ describe("a subscription and a target that a token has declared", () => {
     expect(await runAfter(HOUR)).toBeNull();
     await call("PUT", SUBSCRIPTION, DECLARATION);
     await runAfter(0);
-    expect([pushed, jobs.problems()]).toEqual([1, []]);
+    expect([pushed, runners.problems()]).toEqual([1, []]);
   });
 
-  test("stay stopped after a revocation in a full store, although no job has seen its entry", async () => {
+  test("stay stopped after a revocation in a full store, although no runner has seen its entry", async () => {
     // A full store accepts changes to small values anyway, and a declaration contains the scope of its token.
     const allow = [...ALLOW, ...Array.from({ length: 20 }, (_, n) => `kv:${"long/".repeat(10)}${n}:read`)];
     ({ token } = await new TokenIssuer(services).issue({ user: "root" }, { allow, ttlMs: HOUR }));
@@ -222,12 +222,14 @@ describe.each(["latch", "cycle"])("a target whose queue has a members condition 
     await call("POST", "/v1/queues/s", {});
   });
 
-  /** Adds a member to a group. Returns whether that needs an alarm, for the running job and after a restart. */
+  /** Adds a member to a group. Returns whether that needs an alarm, for the running runner and after a restart. */
   async function join(group: string): Promise<boolean[]> {
     const key = ascii(`/quorate/groups/${group}/one`);
     await write(putOp(key, ascii("{}")));
     const record = { kvs: member.store.range(readOf(oneKey(key))).kvs } as unknown as RevisionRecord;
-    return [jobs.all.find((job) => job instanceof PushJob)!, new PushJob(services)].map((job) => job.isConcernedBy(record));
+    return [runners.all.find((runner) => job instanceof PushRunner)!, new PushRunner(services)].map((runner) =>
+      runner.isConcernedBy(record),
+    );
   }
 
   test("waits for a write to that group, without a deadline", async () => {
@@ -244,7 +246,7 @@ describe.each(["latch", "cycle"])("a target whose queue has a members condition 
     const propose = member.propose.bind(member);
     // An endless series of writes must fail the test, not block it.
     using _ = vi.spyOn(member, "propose").mockImplementation((...args) => {
-      if (member.store.revision > revision + 20) jobs.stop();
+      if (member.store.revision > revision + 20) runners.stop();
       return propose(...args);
     });
     await runAfter(0);
@@ -292,8 +294,8 @@ test("a health check that is refused is a problem until its instance is gone", a
   const key = ascii("/quorate/services/web/1");
   await write(putOp(key, ascii('{"address":"a","check":{"url":"https://app.test/"}}')));
   for (let n = 0; n < 2; n++) await runAfter(HOUR);
-  expect(jobs.problems()).toMatchObject([{ job: "check", subject: "web/1" }]);
+  expect(runners.problems()).toMatchObject([{ job: "check", subject: "web/1" }]);
   await write(deleteOp(oneKey(key)));
   await runAfter(HOUR);
-  expect([jobs.problems(), warnings]).toEqual([[], ["a health check has a problem"]]);
+  expect([runners.problems(), warnings]).toEqual([[], ["a health check has a problem"]]);
 });

@@ -509,7 +509,7 @@ describe("Replica on RaftConsensus", () => {
     await expect(cluster.put(leader, "k", "w")).rejects.toMatchObject({ reason: "corrupt" });
   });
 
-  test("a broken invariant stops the member, also in a background job", async () => {
+  test("a broken invariant stops the member, also in background work", async () => {
     cluster = new Cluster();
     cluster.snapshotEntries = 3;
     await cluster.start("1", ["1"]);

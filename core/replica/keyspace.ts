@@ -50,7 +50,7 @@ export interface KeyspaceHost
   readonly leaseLimit: LeaseLimit;
   /** See `MemberMeta.foundedAt`. */
   readonly foundedAt: () => number | undefined;
-  /** Runs a background job, and logs its failure with `details`. */
+  /** Runs work in the background, and logs its failure with `details`. */
   readonly background: (what: string, job: () => Promise<unknown>, details: Record<string, unknown>) => void;
   /** Starts freeing the memory of compacted history. */
   readonly freeCompacted: () => void;

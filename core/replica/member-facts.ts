@@ -18,7 +18,7 @@ export interface CertificateExpiry {
   readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
 }
 
-/** A background job that has stopped or keeps failing. */
+/** A job that has stopped or keeps failing. */
 export interface JobFact {
   /** Absent for the default store. */
   readonly namespace?: string | undefined;

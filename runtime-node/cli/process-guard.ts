@@ -1,6 +1,6 @@
 /**
  * Terminates a command if this process dies without cleanup (SIGKILL, out of memory, a crash). The command gets no signal in that case, but
- * the OS closes the pipe to a watchdog shell, which then kills it. For Windows, see windows/supervised-job.ts.
+ * the OS closes the pipe to a watchdog shell, which then kills it. For Windows, see windows/supervised-program.ts.
  */
 import { spawn } from "node:child_process";
 import type { Socket } from "node:net";

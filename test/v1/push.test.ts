@@ -7,10 +7,10 @@ import { AuthorisedMember } from "../../core/access/authorised-member.ts";
 import { MemberStore } from "../../core/api/member-store.ts";
 import type { V1Services } from "../../core/api/v1/framework/services.ts";
 import { retryAfterMs } from "../../core/leader/push-failure.ts";
-import { PushJob } from "../../core/leader/push-runner.ts";
+import { PushRunner } from "../../core/leader/push-runner.ts";
 import { PushLane } from "../../core/leader/push-lane.ts";
 import { AttemptLog, readAttempts } from "../../core/leader/push-log.ts";
-import { ScheduleJob } from "../../core/leader/schedule-runner.ts";
+import { ScheduleRunner } from "../../core/leader/schedule-runner.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
 import { type Bytes, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { errNoSpace, errTimeout } from "../../core/errors.ts";
@@ -32,7 +32,7 @@ const status = (code: number, retryAfter?: string): OutboundResult => ({ status:
 let member: LocalMember;
 let services: V1Services;
 let app: ReturnType<typeof createApp>["app"];
-let job: PushJob;
+let runner: PushRunner;
 let received: OutboundRequest[];
 let respond: (request: OutboundRequest) => OutboundResult | Promise<OutboundResult>;
 let errors: unknown[];
@@ -53,10 +53,10 @@ beforeEach(async () => {
     },
   });
   app = createApp({ member, routes: v1Routes(services), access: { corsOrigins: [], hosts: ["*"] }, bodyBytesMax: 2 ** 21, onError }).app;
-  job = new PushJob(services);
+  runner = new PushRunner(services);
 });
 afterEach(() => {
-  job.stop();
+  runner.stop();
   expect(errors).toEqual([]);
 });
 
@@ -69,7 +69,7 @@ async function call(method: string, path: string, body?: unknown, headers = {}):
 const declare = async (more = {}, path = TARGET) => (await call("PUT", path, { url: URL_OK, ...more })).json;
 const enqueue = async (body: string, query = "", queue = "q"): Promise<string> =>
   (await call("POST", `/v1/queues/${queue}${query}`, body)).json.id;
-const runDue = (one = job) => one.runDue(new AbortController().signal);
+const runDue = (one = runner) => one.runDue(new AbortController().signal);
 const bodies = (): string[] => received.map(({ body }) => body);
 const counts = async () => (await call("GET", "/v1/queues/q")).json;
 const verify = (secret: string, { body, headers }: OutboundRequest) => new Webhook(secret).verify(body, headers);
@@ -95,7 +95,7 @@ describe("a target", () => {
     const headers = { "content-type": "application/json", "quorate-message": id, "quorate-group": "a%2Fb", "quorate-deliveries": "1" };
     expect(received).toMatchObject([{ headers }]);
     expect(await counts()).toMatchObject(EMPTY_QUEUE);
-    expect(job.stats).toMatchObject({ attempts: { delivered: 1 }, inFlight: 0, inFlightBytes: 0 });
+    expect(runner.stats).toMatchObject({ attempts: { delivered: 1 }, inFlight: 0, inFlightBytes: 0 });
   });
 
   test("declared again changes nothing, and no record has its secret", async () => {
@@ -163,22 +163,22 @@ describe("a target", () => {
     expect([bodies(), (await call("GET", TARGET)).json.lastError, await counts()]).toMatchObject([["m"], lastError, EMPTY_QUEUE]);
   });
 
-  test("keeps its rate when the job is created anew", async () => {
+  test("keeps its rate when the runner is created anew", async () => {
     await declare({ rate: { limit: 2, per: "10s" } });
     for (const body of "abcd") await enqueue(body);
     await runDue();
-    expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(11_000, -2);
+    expect((await runDue(new PushRunner(services)))! - services.host.clockMs()).toBeCloseTo(11_000, -2);
     member.advance(10_000);
-    await runDue(new PushJob(services));
+    await runDue(new PushRunner(services));
     expect(bodies().toSorted()).toEqual([..."ab"]);
     member.advance(1_100);
-    await runDue(new PushJob(services));
+    await runDue(new PushRunner(services));
     expect(bodies().toSorted()).toEqual([..."abcd"]);
   });
 
   test("keeps up with a schedule that runs exactly at its rate", async () => {
     await call("PUT", "/v1/schedules/s", { every: "10s", queue: "q", target: { url: URL_OK, rate: { limit: 1, per: "10s" } } });
-    const schedules = new ScheduleJob(services);
+    const schedules = new ScheduleRunner(services);
     onTestFinished(() => schedules.stop());
     for (let half = 0; half < 41; half++) {
       member.advance(5_000);
@@ -205,7 +205,7 @@ describe("a target", () => {
     await declare({ concurrency: 2 });
     await declare({ url: "https://app.test/fast" }, "/v1/queues/fast/target");
     const arrived = hangUntil(3);
-    job.tick();
+    runner.tick();
     for (let n = 0; n < 4; n++) await enqueue("slow");
     await enqueue("fast", "", "fast");
     await arrived;
@@ -227,7 +227,7 @@ describe("a target", () => {
     expect(member.store.revision - revision).toBeLessThanOrEqual(11); // the first take, and two writes for each round of responses
     for (let n = 0; n < 12; n++) await enqueue("x".repeat(2 ** 20));
     const arrived = hangUntil(108);
-    job.tick();
+    runner.tick();
     await arrived;
     expect(await counts()).toMatchObject({ visible: 4 });
   });
@@ -246,11 +246,11 @@ describe("a target", () => {
 
   test("is declared with a schedule, and deleted with its queue", async () => {
     await call("PUT", "/v1/schedules/s", { every: "1h", queue: "q", target: { url: URL_OK } });
-    expect(job.hasAny).toBe(true);
+    expect(runner.hasAny).toBe(true);
     await call("DELETE", "/v1/queues/q");
     expect((await call("GET", `${TARGET}/secret`)).status).toBe(404);
     await runDue();
-    expect(job.hasAny).toBe(false);
+    expect(runner.hasAny).toBe(false);
   });
 });
 
@@ -329,7 +329,7 @@ test("a declaration waits for the state-machine version of a new cluster, and is
 
 /** The store uses no I/O, so its writes are done after one iteration of the event loop. Signing a request may take longer. */
 const flush = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-const tick = (): Promise<void> => (job.tick(), flush());
+const tick = (): Promise<void> => (runner.tick(), flush());
 
 /** Runs `action` before the next write reaches the store. */
 function beforeNextWrite(action: () => unknown): void {
@@ -388,7 +388,7 @@ describe("delivery", () => {
   });
 
   test("takes no message once its run is aborted, and asks for another run", async () => {
-    expect([await job.runDue(AbortSignal.abort()), bodies()]).toEqual([expect.any(Number), []]);
+    expect([await runner.runDue(AbortSignal.abort()), bodies()]).toEqual([expect.any(Number), []]);
     await runDue();
     expect(bodies()).toEqual(["m"]);
   });
@@ -441,7 +441,7 @@ describe("delivery", () => {
   });
 
   test("is aborted by a shutdown, which does not count as a failure of the receiver", async () => {
-    respond = () => (job.stop(), { status: null, error: "aborted" });
+    respond = () => (runner.stop(), { status: null, error: "aborted" });
     await runDue();
     expect(received[0]!.signal!.aborted).toBe(true);
     expect([(await call("GET", TARGET)).json.lastError, await counts()]).toMatchObject([null, { inFlight: 1 }]);
@@ -460,7 +460,7 @@ describe("delivery", () => {
     async (load) => {
       const check = vi.spyOn(PushLane, "check").mockReturnValue(); // no lane accounts for this load
       onTestFinished(() => check.mockRestore());
-      Object.assign(job.stats, load);
+      Object.assign(runner.stats, load);
       await enqueue("second");
       await Promise.all([hangUntil(1), tick()]);
       expect(await counts()).toMatchObject({ visible: 1, inFlight: 1 });
@@ -706,22 +706,22 @@ test("a message on an idle queue costs three log entries, and no read barrier", 
 });
 
 test("a delivery is signed with the HMAC of the runtime", async () => {
-  job = new PushJob({ ...services, hmac: () => async () => ascii("signed") });
+  runner = new PushRunner({ ...services, hmac: () => async () => ascii("signed") });
   await declare();
   await enqueue("m");
   await runDue();
   expect(received[0]!.headers["webhook-signature"]).toBe(`v1,${btoa("signed")}`);
 });
 
-test("a long job of a failed leader is repeated after 40 s, even if the job is created anew meanwhile", async () => {
+test("a long job of a failed leader is repeated after 40 s, even if the runner is created anew meanwhile", async () => {
   await declare({ timeout: "1h" });
   await enqueue("m");
   await Promise.all([hangUntil(1), tick()]);
-  job.stop();
+  runner.stop();
   respond = () => status(200);
-  expect((await runDue(new PushJob(services)))! - services.host.clockMs()).toBeCloseTo(40_000, -2);
+  expect((await runDue(new PushRunner(services)))! - services.host.clockMs()).toBeCloseTo(40_000, -2);
   member.advance(40_100);
-  await runDue(new PushJob(services));
+  await runDue(new PushRunner(services));
   expect([bodies(), await counts()]).toMatchObject([["m", "m"], EMPTY_QUEUE]);
 });
 
@@ -752,11 +752,11 @@ test("a member that no longer leads retries an acknowledgement that has failed",
   const propose = vi.spyOn(member, "propose").mockRejectedValue(errNoSpace());
   answer(status(204));
   await expect.poll(() => after.mock.calls.some(([ms]) => ms <= 250)).toBe(true);
-  expect(job.hasDeliveries).toBe(true);
+  expect(runner.hasDeliveries).toBe(true);
   propose.mockRestore();
   member.advance(1_000);
   after.mock.calls.findLast(([ms]) => ms <= 250)![1]();
-  await expect.poll(() => job.hasDeliveries).toBe(false);
+  await expect.poll(() => runner.hasDeliveries).toBe(false);
   expect([bodies(), await counts()]).toMatchObject([["m"], EMPTY_QUEUE]);
 });
 

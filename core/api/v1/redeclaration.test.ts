@@ -4,7 +4,7 @@ import { Queue, listServices, putSchedule, readSchedule, registerService, setLim
 import { startTestStore } from "../../../test/helpers/deployed-test-store.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
-import { JOB_TICK_MS } from "../../leader/create-runners.ts";
+import { RUNNER_TICK_MS } from "../../leader/create-runners.ts";
 
 let store: TestStore;
 let q: TestClient["q"];
@@ -62,7 +62,7 @@ describe("an instance", () => {
   test("is checked at once, also if it had just left", async () => {
     for (let n = 0; n < 3; n++) {
       const instance = await store.run(registerService(q, "web", "a", INSTANCE));
-      await store.advance(JOB_TICK_MS);
+      await store.advance(RUNNER_TICK_MS);
       expect(await status()).toBe("critical");
       await store.run(instance.leave());
     }

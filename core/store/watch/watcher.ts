@@ -12,7 +12,7 @@ export interface WatchOptions extends KeyRange {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly prevKv: boolean;
-  /** Set by a reader that only reads the history, and by background jobs. The limit of watches neither refuses nor counts them. */
+  /** Set by a reader that only reads the history, and by runners. The limit of watches neither refuses nor counts them. */
   readonly isBrief?: true;
   /** Set if the range has more keys than there are revisions to read. The first `take` then scans the revisions, and not the keys. */
   readonly isDense?: true;

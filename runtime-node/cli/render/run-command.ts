@@ -23,14 +23,14 @@ export const after = (ms: number, action: () => void): NodeJS.Timeout | undefine
 
 /** Runs a program until it exits or times out, or this process shuts down. @param name for messages @returns its exit code */
 export async function runCommand(name: string, program: readonly string[], { timeoutMs, signal }: CommandLimits): Promise<number> {
-  const job = inBackground(program, process.env);
-  const end = (): void => job.send("SIGTERM");
+  const running = inBackground(program, process.env);
+  const end = (): void => running.send("SIGTERM");
   let killed: Promise<void> | undefined;
   const timers = [
     after(timeoutMs, () => {
       printError(`${name} takes longer than --timeout and is ended`);
       end();
-      killed = killAfterGrace(job, GRACE_MS);
+      killed = killAfterGrace(running, GRACE_MS);
     }),
     after(LONG_MS, () =>
       printError(`${name} still runs after ${LONG_MS / 1_000} s: changes are written when it has ended (see --timeout)`),
@@ -38,7 +38,7 @@ export async function runCommand(name: string, program: readonly string[], { tim
   ];
   signal.addEventListener("abort", end);
   try {
-    return await job.ended;
+    return await running.ended;
   } finally {
     for (const timer of timers) clearTimeout(timer);
     signal.removeEventListener("abort", end);

@@ -13,7 +13,7 @@ import type { Environment } from "../windows/installed.ts";
 import type { StartFailure } from "../windows/start-program.ts";
 import { startSupervised } from "../windows/supervised-program.ts";
 
-export interface Job {
+export interface GuardedProgram {
   /** Whether the command is the foreground job of the terminal and gets ctrl-C and ctrl-Z directly. */
   readonly hasTerminal: boolean;
   /** The exit code, or 128 plus the number of the signal that ended it. Rejects with CommandError if it cannot be started. */
@@ -26,13 +26,13 @@ export interface Job {
   send(signal: NodeJS.Signals): void;
 }
 
-export interface BackgroundJob extends Job {
+export interface BackgroundProgram extends GuardedProgram {
   /** Sends a signal to the first process only, if it still runs. */
   sendToMain(signal: NodeJS.Signals): void;
 }
 
 /** Starts a command. @param beforeResume is awaited before the command resumes after ctrl-Z, which stops this process too */
-export function startJob(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): Job {
+export function startGuarded(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): GuardedProgram {
   const needsJobControl = process.platform !== "win32" && process.stdin.isTTY && hasTerminal();
   return needsJobControl ? atTerminal(command, env, beforeResume) : inBackground(command, env);
 }
@@ -54,7 +54,7 @@ function hasTerminal(): boolean {
 }
 
 /** Starts a command that does not use the terminal. @param input what it reads from standard input. Default: that of this process */
-export function inBackground(command: readonly string[], env: Environment, input?: Uint8Array): BackgroundJob {
+export function inBackground(command: readonly string[], env: Environment, input?: Uint8Array): BackgroundProgram {
   // For example `quorate lock NAME -- "$JOB"` with the variable unset.
   if (command[0] === "") throw new CommandError("the name of the program to run is empty", RUNNER_EXIT.notFound);
   if (process.platform === "win32") return onWindows(command, env, input);
@@ -80,7 +80,7 @@ export function inBackground(command: readonly string[], env: Environment, input
 }
 
 /** The command shares the console of this process, if there is one. */
-function onWindows(command: readonly string[], env: Environment, input: Uint8Array | undefined): BackgroundJob {
+function onWindows(command: readonly string[], env: Environment, input: Uint8Array | undefined): BackgroundProgram {
   const supervised = startSupervised(command, env, input);
   const ended = supervised.ended.then(
     (outcome) => {
@@ -114,7 +114,7 @@ while kill -0 %%; do
 done
 exit $code`;
 
-function atTerminal(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): Job {
+function atTerminal(command: readonly string[], env: Environment, beforeResume: () => Promise<void>): GuardedProgram {
   const guard = startGuard();
   const shell = spawn("sh", ["-c", SHELL, "sh", ...command], { stdio: ["inherit", "inherit", "inherit", "pipe", "ignore", "pipe"], env });
   const [channel, reports] = [shell.stdio.at(3) as Duplex, shell.stdio.at(5) as Duplex];
@@ -127,7 +127,7 @@ function atTerminal(command: readonly string[], env: Environment, beforeResume: 
   const group = new Promise<number>((resolve) => {
     createInterface({ input: channel }).on("line", (message) => {
       if (message !== "stopped") return resolve(Number(message));
-      process.kill(0, "SIGTSTP"); // stops this process too, until the job is in the foreground again
+      process.kill(0, "SIGTSTP"); // stops this process too, until the program is in the foreground again
       void beforeResume().finally(() => channel.write("\n"));
     });
   });

@@ -4,7 +4,7 @@
  */
 import { readFileSync, readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Job } from "./guarded-program.ts";
+import type { GuardedProgram } from "./guarded-program.ts";
 import { startGuard } from "../process-guard.ts";
 
 /** No event reports the end of a process that is not our child. */
@@ -14,18 +14,18 @@ const POLL_MS = 50;
  * Waits until all processes of a command have ended, and kills those that remain after `graceMs`. The caller has asked them to end.
  * @param onKill called before any are killed
  */
-export async function killAfterGrace(job: Job, graceMs: number, onKill?: () => void): Promise<void> {
-  const { pid } = job;
+export async function killAfterGrace(program: GuardedProgram, graceMs: number, onKill?: () => void): Promise<void> {
+  const { pid } = program;
   // Without a process group, the command has not started, or it runs on Windows, where the request to end terminates all processes.
-  if (pid === undefined) return void (await job.ended.catch(() => {}));
+  if (pid === undefined) return void (await program.ended.catch(() => {}));
   if (!hasProcesses(pid)) return;
-  // The job's own guard ends with its first process.
+  // The program's own guard ends with its first process.
   const guard = startGuard();
   guard.watch(pid);
   try {
     if (await endsWithin(pid, graceMs)) return;
     onKill?.();
-    job.send("SIGKILL");
+    program.send("SIGKILL");
     await endsWithin(pid, KILLED_MS);
   } finally {
     guard.close();

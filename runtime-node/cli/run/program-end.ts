@@ -5,7 +5,7 @@
 import { constants } from "node:os";
 import { printError } from "../../visible-text.ts";
 import { endsWithin, killAfterGrace } from "./process-group.ts";
-import type { Job } from "./guarded-program.ts";
+import type { GuardedProgram } from "./guarded-program.ts";
 
 /** The default of `quorate run --grace`. */
 const GRACE_SECONDS = 10;
@@ -20,13 +20,13 @@ const TERMINAL_SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGQUIT", "SIGHU
  * @param sent the signals that have been sent to all processes; it may grow until the first one has ended
  * @returns the exit code of the first process @throws CommandError if it cannot be started
  */
-export async function untilStopped(job: Job, sent: ReadonlySet<NodeJS.Signals>): Promise<number> {
-  const code = await job.ended;
+export async function untilStopped(program: GuardedProgram, sent: ReadonlySet<NodeJS.Signals>): Promise<number> {
+  const code = await program.ended;
   const wasSentStop = STOP_REQUESTS.some((signal) => sent.has(signal));
-  const wasInterrupted = !wasSentStop && (await job.wasInterrupted?.()) === true;
+  const wasInterrupted = !wasSentStop && (await program.wasInterrupted?.()) === true;
   // The key may have ended only one step of a script. What remains is then a daemon, but it may also be a server that is stopping.
   if (wasInterrupted && code === 0) {
-    if (job.pid !== undefined && !(await endsWithin(job.pid, GRACE_SECONDS * 1_000))) {
+    if (program.pid !== undefined && !(await endsWithin(program.pid, GRACE_SECONDS * 1_000))) {
       printError(
         `Warning: processes of the program still run ${GRACE_SECONDS} s after it has exited with 0, and are left running as daemons. ` +
           "If they are a server that is stopping, it can overlap with the next holder: start it directly, or with exec.",
@@ -37,10 +37,10 @@ export async function untilStopped(job: Job, sent: ReadonlySet<NodeJS.Signals>):
   if (!wasSentStop && !wasInterrupted) {
     const cause = STOP_SIGNALS.find((signal) => code === 128 + constants.signals[signal]);
     if (cause === undefined) return code;
-    const hasReachedAll = sent.has(cause) || (job.hasTerminal && TERMINAL_SIGNALS.includes(cause));
-    if (!hasReachedAll) job.send("SIGTERM");
+    const hasReachedAll = sent.has(cause) || (program.hasTerminal && TERMINAL_SIGNALS.includes(cause));
+    if (!hasReachedAll) program.send("SIGTERM");
   }
-  await killAfterGrace(job, GRACE_SECONDS * 1_000, () =>
+  await killAfterGrace(program, GRACE_SECONDS * 1_000, () =>
     printError(
       `Warning: processes of the program still run ${GRACE_SECONDS} s after its first one has ended, and are killed. ` +
         "To give a server more time, start it directly, or with exec.",

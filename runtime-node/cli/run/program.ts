@@ -1,7 +1,7 @@
 /** A running program. New settings are applied by a restart, or by a signal if only files have changed. */
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type BackgroundJob, inBackground } from "./guarded-program.ts";
+import { type BackgroundProgram, inBackground } from "./guarded-program.ts";
 import { replaceFile } from "../render/replace-file.ts";
 import { killAfterGrace } from "./process-group.ts";
 import { type ProgramSettings, isSame } from "./program-settings.ts";
@@ -26,7 +26,7 @@ export interface ProgramOptions {
 export class Program {
   readonly #options: ProgramOptions;
   #settings: ProgramSettings;
-  #job: BackgroundJob;
+  #running: BackgroundProgram;
   #isRunning = true;
 
   /** Starts the program. */
@@ -34,10 +34,10 @@ export class Program {
     return new Program(options, settings, await started(options, settings));
   }
 
-  private constructor(options: ProgramOptions, settings: ProgramSettings, job: BackgroundJob) {
+  private constructor(options: ProgramOptions, settings: ProgramSettings, running: BackgroundProgram) {
     this.#options = options;
     this.#settings = settings;
-    this.#job = this.#watched(job);
+    this.#running = this.#watched(running);
   }
 
   get settings(): ProgramSettings {
@@ -46,7 +46,7 @@ export class Program {
 
   /** The exit code. Each restart replaces the promise. */
   get ended(): Promise<number> {
-    return this.#job.ended;
+    return this.#running.ended;
   }
 
   /**
@@ -54,13 +54,13 @@ export class Program {
    * workers usually do not handle them, and would die.
    */
   send(signal: NodeJS.Signals): void {
-    if (SHUTDOWN_SIGNALS.includes(signal) || this.#options.signalsAll === true) this.#job.send(signal);
-    else this.#job.sendToMain(signal);
+    if (SHUTDOWN_SIGNALS.includes(signal) || this.#options.signalsAll === true) this.#running.send(signal);
+    else this.#running.sendToMain(signal);
   }
 
   /** Waits for the processes that have been asked to end, and kills those that remain after the grace period. */
   drain(): Promise<void> {
-    return killAfterGrace(this.#job, this.#options.graceMs);
+    return killAfterGrace(this.#running, this.#options.graceMs);
   }
 
   /** Applies new settings, with a restart if necessary. @throws the reason of the signal */
@@ -71,7 +71,7 @@ export class Program {
       this.send(reload);
     } else {
       await this.#end();
-      this.#job = this.#watched(await started(this.#options, settings));
+      this.#running = this.#watched(await started(this.#options, settings));
     }
     this.#settings = settings;
   }
@@ -85,11 +85,11 @@ export class Program {
     return isRunning;
   }
 
-  #watched(job: BackgroundJob): BackgroundJob {
+  #watched(running: BackgroundProgram): BackgroundProgram {
     this.#isRunning = true;
     const over = (): void => void (this.#isRunning = false);
-    job.ended.then(over, over);
-    return job;
+    running.ended.then(over, over);
+    return running;
   }
 
   async #end(): Promise<void> {
@@ -99,7 +99,7 @@ export class Program {
   }
 }
 
-async function started(options: ProgramOptions, settings: ProgramSettings): Promise<BackgroundJob> {
+async function started(options: ProgramOptions, settings: ProgramSettings): Promise<BackgroundProgram> {
   await writeFiles(options, settings);
   const paths = Object.fromEntries(Object.keys(settings.files).map((name) => [name, join(options.directory, name)]));
   options.signal.throwIfAborted();

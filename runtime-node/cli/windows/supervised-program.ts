@@ -21,7 +21,7 @@ import type { Environment } from "./installed.ts";
 import type { Outcome } from "./start-program.ts";
 import { SETTINGS_VARIABLE, SUPERVISOR_FLAG, type StartRequest, type SupervisorSettings } from "./supervisor-protocol.ts";
 
-export interface SupervisedJob {
+export interface SupervisedProgram {
   /** The signal, if the program has no outcome because of it. Rejects if the supervisor cannot be started, or dies. */
   readonly ended: Promise<Outcome | { readonly signal: NodeJS.Signals }>;
   /** Terminates all processes of the program, except for SIGINT: that is Ctrl-C, which they get from the console. */
@@ -29,10 +29,10 @@ export interface SupervisedJob {
 }
 
 /** Starts a program. @param input what it reads from standard input. Default: that of this process */
-export function startSupervised(command: readonly string[], env: Environment, input?: Uint8Array): SupervisedJob {
+export function startSupervised(command: readonly string[], env: Environment, input?: Uint8Array): SupervisedProgram {
   let signal: NodeJS.Signals | undefined;
   let connection: Socket | undefined;
-  const run = async (): SupervisedJob["ended"] => {
+  const run = async (): SupervisedProgram["ended"] => {
     const commandSecret = randomUUID();
     const { socket, nextLine } = await startSupervisor(commandSecret, input);
     connection = socket;

@@ -1,9 +1,9 @@
-/** The v1 API and the background jobs of one member, wired to virtual time. */
+/** The v1 API and the runners of one member, wired to virtual time. */
 import { nextTick } from "../../../adapters/cron/next-tick.ts";
 import { Authenticator } from "../../../core/access/authenticator.ts";
 import { createApp } from "../../../core/api/app/create-app.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
-import { JOB_TICK_MS, createJobs } from "../../../core/leader/create-runners.ts";
+import { RUNNER_TICK_MS, createRunners } from "../../../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import type { SeenFacts } from "../../../core/replica/member-facts.ts";
@@ -39,7 +39,7 @@ export const UNHEALTHY_URL = "http://unhealthy.test/";
 /** Messages that are pushed to this URL go to `Lab.receiver`. */
 export const FUNCTION_URL = "https://function.test/";
 
-/** Starts the background jobs of a member. @returns its request handler */
+/** Starts the runners of a member. @returns its request handler */
 export function serveV1(lab: Lab, id: Id): Handler {
   const { time, onError } = lab;
   const member = lab.cluster.replica(id);
@@ -74,12 +74,12 @@ export function serveV1(lab: Lab, id: Id): Handler {
     },
     prober: { allows: () => true, probe: async ({ href }) => (href === UNHEALTHY_URL ? "status 500" : null) },
   };
-  const jobs = createJobs(v1Services(deps));
-  const runJobs = (): void => {
-    jobs.tick();
-    time.after(JOB_TICK_MS, runJobs);
+  const runners = createRunners(v1Services(deps));
+  const tickRunners = (): void => {
+    runners.tick();
+    time.after(RUNNER_TICK_MS, tickRunners);
   };
-  runJobs();
+  tickRunners();
   const access = { corsOrigins: [], hosts: ["*"] };
   const { app } = createApp({ member, routes: v1Routes(deps), access, bodyBytesMax: BODY_BYTES_MAX, onError });
   return (request) => app.fetch(request, { isSecure: false, isDirect: true });

@@ -12,7 +12,7 @@ import { printOutages } from "../../../connection/outage-log.ts";
 import { throughOutages } from "../../../connection/through-outages.ts";
 import { CommandError, RUNNER_EXIT } from "../../../exit-codes.ts";
 import { untilStopped } from "../../run/program-end.ts";
-import { startJob } from "../../run/guarded-program.ts";
+import { startGuarded } from "../../run/guarded-program.ts";
 
 /** A session counts as lost at least half a second before its lease expires. */
 const KILL_AFTER_MS = 400;
@@ -66,14 +66,14 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
   const sent = new Set<NodeJS.Signals>();
   const send = (signal: NodeJS.Signals): void => {
     sent.add(signal);
-    job.send(signal);
+    program.send(signal);
   };
   // Installed before the command starts, since a signal can arrive at any time.
   const stopPassing = forwardSignals(send);
   process.on("SIGTSTP", ignoreSuspend);
   // After ctrl-Z and fg, the hold is renewed first. If it was lost, the command is terminated before it resumes.
-  const job = startJob(command, { ...process.env, ...env }, () => hold.renew().catch(() => {}));
-  if (job.hasTerminal) process.off("SIGTSTP", ignoreSuspend);
+  const program = startGuarded(command, { ...process.env, ...env }, () => hold.renew().catch(() => {}));
+  if (program.hasTerminal) process.off("SIGTSTP", ignoreSuspend);
   let timer: NodeJS.Timeout | undefined;
   const lost = (): void => {
     send("SIGTERM");
@@ -82,7 +82,7 @@ export async function runWhileHeld(hold: Hold, command: readonly string[], env: 
   // The hold may be lost already, if this process was suspended while the command started.
   const unlink = whenAborted(hold.signal, lost);
   try {
-    const code = await untilStopped(job, sent);
+    const code = await untilStopped(program, sent);
     if (hold.signal.aborted) {
       send("SIGKILL"); // background processes that the command left
       throw lostError(hold, `${command[0]} was running, and the command was ended`);
