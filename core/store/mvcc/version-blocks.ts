@@ -16,7 +16,7 @@ import { assert, must, verify } from "../../invariant.ts";
 import { type KeyValue, type LeaseId, NO_LEASE } from "../command.ts";
 import type { VersionHead, WithoutValues } from "../version-store-port.ts";
 import { isSameContent } from "../same-content.ts";
-import { readCopy } from "./copied-versions.ts";
+import { readCopiedVersion } from "./copied-versions.ts";
 import { type LazyVersionsOptions, LazyVersions } from "./lazy-versions.ts";
 import type { VersionRefs } from "./ref-runs.ts";
 import { costOfBytes } from "./read-budget.ts";
@@ -154,10 +154,10 @@ export class VersionBlocks {
     return ref;
   }
 
-  /** See `readCopy`. @param available number of copied bytes from this ref on */
-  readCopy(ref: VersionRef, available: number, row: VersionRow): number {
+  /** See `readCopiedVersion`. @param available number of copied bytes from this ref on */
+  readCopiedVersion(ref: VersionRef, available: number, row: VersionRow): number {
     const word = (ref & POSITION_MASK) << 1;
-    return readCopy(this.#blockOf(ref), word, word + (available >>> 2), row);
+    return readCopiedVersion(this.#blockOf(ref), word, word + (available >>> 2), row);
   }
 
   /** Links a copy. */

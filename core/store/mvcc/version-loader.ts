@@ -14,7 +14,7 @@ import type { LoadedVersions } from "./store-parts.ts";
 import { entryOf } from "./logged-revision.ts";
 import { RevisionLog } from "./revision-log.ts";
 import { VERSION_OVERHEAD_BYTES, versionHash } from "./version.ts";
-import { TRUNCATED_VERSION, SAME_KEY_WORD, writesCopies } from "./copied-versions.ts";
+import { TRUNCATED_VERSION, SAME_KEY_WORD, IS_LITTLE_ENDIAN } from "./copied-versions.ts";
 import {
   HEAD_BYTES,
   HEAD_WORDS,
@@ -143,14 +143,14 @@ export class VersionLoader implements VersionSink<LoadedVersions> {
     let ref = blocks.addCopies(copies);
     let count = 0;
     for (let left = copies.length; left > 0; count++) {
-      if (areLocal && writesCopies) {
+      if (areLocal && IS_LITTLE_ENDIAN) {
         const [from, keys] = [ref, this.#newest.length];
         ref = this.#addPlain(from, left);
         count += this.#newest.length - keys;
         left -= (ref - from) << UNIT_BITS;
         if (left === 0) break;
       }
-      const size = blocks.readCopy(ref, left, row);
+      const size = blocks.readCopiedVersion(ref, left, row);
       if (size === 0) return TRUNCATED_VERSION;
       const order = this.#last === NO_REF ? -1 : blocks.compareKeys(this.#last, ref);
       const wrong = faultOf(row, this.#lastRevision, order < 0, this.#options);

@@ -9,7 +9,7 @@ import { type Alarm, NO_LEASE } from "../command.ts";
 import { namespacesHash, stateHash } from "../hash.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../lease/lease-table.ts";
 import { CompactedDeletions } from "../mvcc/compacted-deletions.ts";
-import { TRUNCATED_VERSION, takeEach } from "../mvcc/copied-versions.ts";
+import { TRUNCATED_VERSION, passCopiedVersions } from "../mvcc/copied-versions.ts";
 import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import { UNIT_BYTES } from "../mvcc/version-block.ts";
 import { VersionLoader, type VersionLoaderOptions, type VersionSink } from "../mvcc/version-loader.ts";
@@ -281,7 +281,7 @@ class StateReader<V extends { readonly hash: number }> {
   #readRows(body: Uint8Array, fault: (what: string) => QuorateError): void {
     const versions = this.#versions!;
     const isWhole = body.length % UNIT_BYTES === 0;
-    const taken = !isWhole ? TRUNCATED_VERSION : (versions.copies?.(body, this.#isLocal) ?? takeEach(body, versions));
+    const taken = !isWhole ? TRUNCATED_VERSION : (versions.copies?.(body, this.#isLocal) ?? passCopiedVersions(body, versions));
     if (typeof taken === "string") throw fault(taken);
     this.#counts.versions += taken;
   }

@@ -8,7 +8,7 @@ import { type AuthState, authChunks } from "../auth/auth-state.ts";
 import type { KeyValue } from "../command.ts";
 import { hashInSlices } from "../hash.ts";
 import type { Deletion } from "../mvcc/compacted-deletions.ts";
-import { writesCopies } from "../mvcc/copied-versions.ts";
+import { IS_LITTLE_ENDIAN } from "../mvcc/copied-versions.ts";
 import type { FrozenRecord, SnapshotVersions } from "../mvcc/frozen-versions.ts";
 import { KeySlices } from "../mvcc/read-budget.ts";
 import { sortKeysOf } from "../mvcc/sliced-sort.ts";
@@ -128,7 +128,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   }
   yield endFrame(ALARMS, alarms, counts);
   const { versions: all } = source;
-  const copies = withCopies && writesCopies;
+  const copies = withCopies && IS_LITTLE_ENDIAN;
   if ("packed" in all) yield* (copies ? packedCopyFrames : packedFrames)(all.packed, counts);
   else if (copies && all.copier !== undefined) yield* copyFrames(all.copier(), counts);
   else yield* versionFrames(all, counts);
