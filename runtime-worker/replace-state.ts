@@ -28,7 +28,7 @@ import { forgetLastBackup } from "./backups.ts";
 import { clock, randomId } from "./host.ts";
 import { commandsToKeep, readAccess } from "./kept-access.ts";
 import { keysIn, openState } from "./stored-state.ts";
-import { markCreated } from "./namespace-member.ts";
+import { markCreated } from "./member-metadata.ts";
 import type { Administered } from "./administered.ts";
 
 export interface Replaced {
