@@ -28,7 +28,7 @@ import { demandReviewOf } from "../core/health/unmet-demand.ts";
 import { usageFacts } from "../core/health/usage-facts.ts";
 import { tokenProblemsOf } from "../core/health/incident-apps.ts";
 import { TokenExpiryLog, readFirstTokenEnd } from "../core/access/app-token-expiry.ts";
-import { serviceRequestsOf } from "../core/health/service-requests.ts";
+import { serviceRequestsOf } from "../core/local-store/service-requests.ts";
 import { findJobProblems, onePerJob } from "../core/health/find-problems.ts";
 import { createRunners } from "../core/leader/create-runners.ts";
 import type { V1Sockets } from "../core/api/v1/routes.ts";

@@ -5,7 +5,7 @@ import type { FileSystem } from "../adapters/file-storage/file-system.ts";
 import { hexId } from "../core/bytes/hex-id.ts";
 import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
-import { MemoryLimits } from "../core/api/memory-limits.ts";
+import { MemoryLimits } from "../core/local-store/memory-limits.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
 import type { JobFact, MemberFacts, UsageFacts } from "../core/replica/member-facts.ts";
 import { Replica } from "../core/replica/replica.ts";

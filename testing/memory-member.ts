@@ -4,7 +4,7 @@
  */
 import { MemoryLogStorage } from "../adapters/memory/log-storage.ts";
 import { AuthorisedMember } from "../core/access/authorised-member.ts";
-import { MemberStore, type MemberStoreOptions } from "../core/api/member-store.ts";
+import { MemberStore, type MemberStoreOptions } from "../core/local-store/member-store.ts";
 import { ZERO } from "../core/bytes/bytes.ts";
 import { utf8Encode } from "../core/bytes/utf8.ts";
 import { Xoshiro128 } from "../core/raft/prng.ts";

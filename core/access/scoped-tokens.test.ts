@@ -7,7 +7,7 @@ import { encodeBase64 } from "../bytes/base64.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
 import type { Host } from "../recipes/client-port.ts";
 import { attenuate, readToken } from "../tokens/scoped-token.ts";
-import { MemberStore } from "../api/member-store.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 import type { Authenticator } from "./authenticator.ts";
 import { v2Routes } from "../api/v2/routes.ts";
 import { revokeToken } from "./revoked-tokens.ts";

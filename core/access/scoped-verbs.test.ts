@@ -36,7 +36,7 @@ import { permissionOfEntry } from "../tokens/role-entries.ts";
 import { overlay } from "../overlay.ts";
 import type { Member } from "../replica/member.ts";
 import { Scope } from "../tokens/scope.ts";
-import { MemberStore } from "../api/member-store.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 import { AuthorisedMember } from "./authorised-member.ts";
 import { instantScheduler } from "../../testing/instant-scheduler.ts";
 

@@ -4,7 +4,7 @@ import { LocalMember } from "../../test/helpers/local-member.ts";
 import { localServices } from "../../test/helpers/local-services.ts";
 import { settle } from "../../test/helpers/stream-call.ts";
 import type { ApiReply, ApiRequest, Handler } from "./http/exchange.ts";
-import { MemoryLimits } from "./memory-limits.ts";
+import { MemoryLimits } from "../local-store/memory-limits.ts";
 import { v1Routes } from "./v1/routes.ts";
 import { LongReply, listedLeases } from "./v3/services/long-reply.ts";
 import { innerHeader } from "./v3/services/response-header.ts";

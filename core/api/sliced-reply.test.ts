@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import { settle } from "../../test/helpers/stream-call.ts";
 import { ascii } from "../bytes/bytes.ts";
-import { MemoryLimits } from "./memory-limits.ts";
+import { MemoryLimits } from "../local-store/memory-limits.ts";
 import { STALL_MS, SlicedReply } from "./sliced-reply.ts";
 import type { Pause } from "../flow/scheduler.ts";
 import { flowOf } from "../access/requester.ts";

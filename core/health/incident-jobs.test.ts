@@ -9,7 +9,7 @@ import { enqueue } from "../recipes/queues/queue.ts";
 import { putOp, txnOf } from "../recipes/requests.ts";
 import type { JobFact, MemberFacts } from "../replica/member-facts.ts";
 import { Scope } from "../tokens/scope.ts";
-import { MemberStore } from "../api/member-store.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 import { reportJobs } from "./incident-jobs.ts";
 
 const problem = "it keeps failing";

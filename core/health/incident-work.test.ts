@@ -12,7 +12,7 @@ import { deleteOp, oneKey, putOp, txnOf } from "../recipes/requests.ts";
 import { acknowledgeConfig } from "../recipes/config/rollout.ts";
 import { moveCursor, publish } from "../recipes/queues/topic.ts";
 import type { AuthChange } from "../store/auth/auth-change.ts";
-import { MemberStore } from "../api/member-store.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 import { NAMES_MAX, type Work, workOf } from "./incident-work.ts";
 import type { V1Services } from "../api/v1/framework/services.ts";
 

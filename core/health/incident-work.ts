@@ -23,7 +23,7 @@ import { mayRead } from "../access/authorised-member.ts";
 import { WaitQueueHistory, participantKey } from "./lock-history.ts";
 import { writtenAt } from "../replica/read-keys.ts";
 import { parsedKeys } from "../recipes/registry/parsed-store.ts";
-import { visibleCallers } from "./service-callers.ts";
+import { visibleCallers } from "../local-store/service-callers.ts";
 import type { HealthServices } from "./services.ts";
 import { RECORDS_MAX } from "../leader/expiry-records.ts";
 import { type DownService, type PeerFacts, type RequiredService, findServiceProblems } from "./service-problems.ts";

@@ -5,7 +5,7 @@ import type { Incident } from "../../diagnosis/incident.ts";
 import type { FullClient } from "../../client/all.ts";
 import { TestStore } from "../../testing/test-store.ts";
 import { REMEMBERED_MS } from "../recipes/registry/expired-service.ts";
-import { UNKNOWN_MAX } from "./service-requests.ts";
+import { UNKNOWN_MAX } from "../local-store/service-requests.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -10,8 +10,8 @@ import { DOWN_CAUSES, type DownCause, downCauseOf, recentLosses } from "../recip
 import { isUsable } from "../recipes/registry/services.ts";
 import type { MemberFacts, UnmetDemand } from "../replica/member-facts.ts";
 import { SUSTAINED_MS } from "../access/activity.ts";
-import { type ServiceCaller, callersOut, lastCallers } from "./service-callers.ts";
-import { serviceRequestsOf } from "./service-requests.ts";
+import { type ServiceCaller, callersOut, lastCallers } from "../local-store/service-callers.ts";
+import { serviceRequestsOf } from "../local-store/service-requests.ts";
 import type { HealthServices } from "./services.ts";
 import { writtenAt } from "../replica/read-keys.ts";
 import { expiredInstanceOut } from "../leader/expiry-records.ts";

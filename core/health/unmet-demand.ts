@@ -4,7 +4,7 @@ import type { UnmetDemand } from "../replica/member-facts.ts";
 import { oneKey } from "../recipes/requests.ts";
 import { hasKeys } from "../replica/read-keys.ts";
 import { type Activity, isSustained } from "../access/activity.ts";
-import { serviceOfRange, serviceRequestsOf } from "./service-requests.ts";
+import { serviceOfRange, serviceRequestsOf } from "../local-store/service-requests.ts";
 import type { HealthServices } from "./services.ts";
 import { recordKey } from "../leader/expiry-records.ts";
 import { ServiceLosses } from "./service-losses.ts";

@@ -14,7 +14,7 @@ import { type CommandBody, NO_LEASE } from "../store/command.ts";
 import { SYNC_SCAN_MAX } from "../store/mvcc/long-range.ts";
 import { Scope } from "../tokens/scope.ts";
 import { AuthorisedMember } from "../access/authorised-member.ts";
-import { MemberStore } from "../api/member-store.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 import { HealthCheckRunner } from "./health-check-runner.ts";
 import { contextAs } from "./runner-context.ts";
 import { LATE_TIMER_TOLERANCE_MS, ScheduleRunner } from "./schedule-runner.ts";

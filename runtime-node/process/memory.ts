@@ -4,7 +4,7 @@
  */
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
-import { REPLY_MEMORY_BYTES } from "../../core/api/memory-limits.ts";
+import { REPLY_MEMORY_BYTES } from "../../core/local-store/memory-limits.ts";
 import { AUTH_BYTES_MAX, SNAPSHOT_LOG_BYTES } from "../../core/replica/limits.ts";
 import { hostOf } from "../host.ts";
 import { groupMemoryLimit } from "./control-group.ts";

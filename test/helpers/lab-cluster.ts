@@ -8,7 +8,7 @@
  */
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
 import { MemoryNetwork, type MemoryTransport } from "./memory-transport.ts";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { ZERO } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { errNoLeader, errTimeout } from "../../core/errors.ts";

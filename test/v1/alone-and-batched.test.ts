@@ -10,7 +10,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test,
 import { ConnectionBuffers } from "../../adapters/node-http/connections/connection-buffers.ts";
 import { LISTENER_TIMES } from "../../adapters/node-http/limits.ts";
 import type { ApiReply, ApiRequest } from "../../core/api/http/exchange.ts";
-import { MemoryLimits } from "../../core/api/memory-limits.ts";
+import { MemoryLimits } from "../../core/local-store/memory-limits.ts";
 import { Dispatcher } from "../../core/api/v1/framework/dispatch.ts";
 import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import { createLogger } from "../../runtime-node/observability/logger.ts";

@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 const VALUES = Object.fromEntries(Array.from({ length: 50 }, (_, n) => [`db/k${n}`, n]));

@@ -1,6 +1,6 @@
 /** A former holder's guard also stops operations that write as root, or without a transaction. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { isReadOnly } from "../../core/store/mvcc/transaction.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 

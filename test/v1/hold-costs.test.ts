@@ -1,6 +1,6 @@
 /** Semaphores, read-write locks and the other holds: their log entries, and that they decide correctly without reading all holders. */
 import { expect, test, vi } from "vitest";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 

@@ -1,6 +1,6 @@
 /** A list is read and encoded once for each change, and its readers still get what a read of their own would give them. */
 import { expect, test, vi } from "vitest";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { SHARED_CHARS_MAX } from "../../core/api/v1/framework/list-cache.ts";
 import { Listing } from "../../core/api/v1/framework/long-json.ts";
 import { APP, signIn } from "../helpers/deployment.ts";

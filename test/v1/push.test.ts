@@ -4,7 +4,7 @@ import { Webhook } from "standardwebhooks";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { AuthorisedMember } from "../../core/access/authorised-member.ts";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import type { V1Services } from "../../core/api/v1/framework/services.ts";
 import { retryAfterMs } from "../../core/leader/push-failure.ts";
 import { PushRunner } from "../../core/leader/push-runner.ts";

@@ -1,6 +1,6 @@
 /** What queue operations cost in log entries and in keys, and that a request which is recorded with its write takes effect once. */
 import { describe, expect, test, vi } from "vitest";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";

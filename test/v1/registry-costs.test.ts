@@ -1,6 +1,6 @@
 /** Registries: the log entries and leases of a registration, and picks that do not read all entries. */
 import { expect, test, vi } from "vitest";
-import { MemberStore } from "../../core/api/member-store.ts";
+import { MemberStore } from "../../core/local-store/member-store.ts";
 import { REQUEST_ID_PREFIX } from "../../core/recipes/request-id.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";

@@ -1,7 +1,7 @@
 /** Rate-limits large responses and events while send buffers are congested. It never stops them, since other clients may be the cause. */
 import { performance } from "node:perf_hooks";
 import { setTimeout } from "node:timers"; // not the global one, which a host program's tests may fake
-import type { Backlog } from "../../../core/api/chunk-throttle.ts";
+import type { Backlog } from "../../../core/local-store/chunk-throttle.ts";
 
 /** The rate during congestion: 10 MB per second. */
 export const BYTES_PER_MS = 10_000;

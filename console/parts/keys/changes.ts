@@ -124,7 +124,7 @@ export function follow(
 
 const ignore = (): void => {};
 
-/** As `serviceOfRange` in core/health/service-requests.ts. */
+/** As `serviceOfRange` in core/local-store/service-requests.ts. */
 function isOneService({ key, end }: Range): boolean {
   const prefix = kindPrefix("services");
   return key.startsWith(prefix) && key.indexOf("/", prefix.length) === key.length - 1 && end === keysUnder(key).end;

@@ -2,7 +2,7 @@
 import type { OnInternalError } from "../http/error-table.ts";
 import { ETCD_VERSION } from "./create-app.ts";
 import type { Route } from "../http/exchange.ts";
-import { MemoryLimits } from "../memory-limits.ts";
+import { MemoryLimits } from "../../local-store/memory-limits.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "../v1/routes.ts";
 import { type V1Deps, v1Services } from "../v1/framework/services.ts";
 import { checkNoAppDependsOn } from "../../leader/dependent-apps.ts";

@@ -8,7 +8,7 @@ import { putOp, txnOf } from "../../recipes/requests.ts";
 import { encodeCommand } from "../../store/command-codec.ts";
 import type { Command } from "../../store/command.ts";
 import type { ApiRequest, Handler } from "../http/exchange.ts";
-import { MemoryLimits } from "../memory-limits.ts";
+import { MemoryLimits } from "../../local-store/memory-limits.ts";
 import { PAGE_BYTES_MAX } from "./framework/fields.ts";
 import { v1Routes } from "./routes.ts";
 

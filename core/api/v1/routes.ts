@@ -8,7 +8,7 @@ import { checkUser } from "../../access/before-proposing.ts";
 import { resolveCaller } from "./framework/callers.ts";
 import { Dispatcher, checkedQuery, entryOf, routerOf } from "./framework/dispatch.ts";
 import { wantsEarlyHeaders, withEarlyHeaders } from "./framework/early-headers.ts";
-import { MemberStore } from "../member-store.ts";
+import { MemberStore } from "../../local-store/member-store.ts";
 import { description } from "./framework/description.ts";
 import { OPERATIONS } from "./operations.ts";
 import { problemReply, withCredentialsDetail } from "../http/problem.ts";

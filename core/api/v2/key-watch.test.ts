@@ -5,7 +5,7 @@ import { ascii } from "../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../recipes/requests.ts";
 import { type KeyWatchOptions, watchBody } from "./key-watch.ts";
 import { UnsentEvents } from "./unsent-events.ts";
-import { BUDGET_BYTES } from "../scheduled-reads.ts";
+import { BUDGET_BYTES } from "../../local-store/scheduled-reads.ts";
 import { schedulerOn } from "../../../test/helpers/manual-loop.ts";
 
 /** A member whose event loop the test advances manually. */

@@ -12,7 +12,7 @@ import type { ReplySink } from "../http/exchange.ts";
 import type { SlicingHost } from "../sliced-reply.ts";
 import { refusalReply } from "./replies.ts";
 import { UnsentEvent, type UnsentEvents } from "./unsent-events.ts";
-import { scheduleRead } from "../scheduled-reads.ts";
+import { scheduleRead } from "../../local-store/scheduled-reads.ts";
 
 /** Maximum number of new events buffered for a slow client. */
 const WAITING_EVENTS_MAX = 2000;

@@ -26,7 +26,7 @@ import { watchBody } from "./key-watch.ts";
 import { CORS, faultReply, methodNotAllowed, refusalReply, textReply } from "./replies.ts";
 import type { StoreCounters } from "./store-counters.ts";
 import type { UnsentEvents } from "./unsent-events.ts";
-import { scheduleRead, BUDGET_BYTES } from "../scheduled-reads.ts";
+import { scheduleRead, BUDGET_BYTES } from "../../local-store/scheduled-reads.ts";
 
 const METHODS = "HEAD,GET,PUT,POST,DELETE";
 

@@ -2,7 +2,7 @@
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { V2Note } from "../../store/v2-tree/v2-command.ts";
 import { type V2Event, bytesOfNote } from "../../store/v2-tree/v2-history.ts";
-import { REPLY_MEMORY_BYTES } from "../memory-limits.ts";
+import { REPLY_MEMORY_BYTES } from "../../local-store/memory-limits.ts";
 import { MemoryBudget } from "../../flow/memory-budget.ts";
 import { encodeEvent } from "./json.ts";
 

@@ -8,7 +8,7 @@ import { keysUnder, oneKey, putOp, readOf, txnOf } from "../requests.ts";
 import { entryIn } from "./registry.ts";
 import { unsliced } from "../../flow/steps.ts";
 import type { ApiRequest, Handler } from "../../api/http/exchange.ts";
-import { MemberStore } from "../../api/member-store.ts";
+import { MemberStore } from "../../local-store/member-store.ts";
 import { parsedKeys, parsedStore } from "./parsed-store.ts";
 import { v1Routes } from "../../api/v1/routes.ts";
 import { v1Services } from "../../api/v1/framework/services.ts";

@@ -5,7 +5,7 @@
  */
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { isQuorateError } from "../../../core/errors.ts";
-import { MemberStore } from "../../../core/api/member-store.ts";
+import { MemberStore } from "../../../core/local-store/member-store.ts";
 import { deleteOp, keysUnder, putOp, txnOf } from "../../../core/recipes/requests.ts";
 import type { Replica } from "../../../core/replica/replica.ts";
 import { storeOptions } from "../../../testing/memory-member.ts";

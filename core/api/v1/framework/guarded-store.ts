@@ -10,7 +10,7 @@ import type { Member } from "../../../replica/member.ts";
 import type { TxnRequest, TxnResult } from "../../../store/command.ts";
 import { isReadOnly } from "../../../store/mvcc/transaction.ts";
 import { type Conditions, conditionsOf } from "./conditions.ts";
-import { MemberStore, type MemberStoreOptions, type MemberTxnOptions } from "../../member-store.ts";
+import { MemberStore, type MemberStoreOptions, type MemberTxnOptions } from "../../../local-store/member-store.ts";
 
 /** Header of a write that may only happen while a lock or another hold is held. */
 export const GUARD = "quorate-guard";

@@ -9,7 +9,7 @@ import { hasLeft } from "../../../access/requester.ts";
 import { type HeldContent, SlicedReply } from "../../sliced-reply.ts";
 import { json } from "./reply.ts";
 import type { V1Services } from "./services.ts";
-import { scheduleRead } from "../../scheduled-reads.ts";
+import { scheduleRead } from "../../../local-store/scheduled-reads.ts";
 import type { Steps } from "../../../flow/steps.ts";
 
 /** Up to this length and size, a list is encoded in one step. */

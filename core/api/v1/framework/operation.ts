@@ -24,7 +24,7 @@ import type { Bytes } from "../../../bytes/bytes.ts";
 import type { RecipeContext } from "../../../recipes/client-port.ts";
 import type { ResolvedCaller } from "../../../access/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
-import type { MemberStore } from "../../member-store.ts";
+import type { MemberStore } from "../../../local-store/member-store.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import type { OperationGroup } from "./operation-group.ts";
 import { wantsEvents } from "./waiting.ts";

@@ -2,7 +2,7 @@
 import { isReason } from "../../../errors.ts";
 import { withUnknownOutcome } from "../../../recipes/retry.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import type { MemberStore } from "../../member-store.ts";
+import type { MemberStore } from "../../../local-store/member-store.ts";
 
 /** Wraps a handler, so that its errors have an unknown outcome once it may have changed something. */
 export function reportPartialWrites<C extends { readonly store: MemberStore }>(

@@ -2,7 +2,7 @@
 import { errNoLeader } from "../../../errors.ts";
 import { whenAborted } from "../../../recipes/when-aborted.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
-import type { MemberStore } from "../../member-store.ts";
+import type { MemberStore } from "../../../local-store/member-store.ts";
 import type { V1Services } from "./services.ts";
 
 interface LongPoll {

@@ -1,5 +1,5 @@
 /** Encodes events in the scheduler's `watch` class. One write can wake thousands of watchers, each of which may encode it separately. */
-import { UNTHROTTLED } from "../../chunk-throttle.ts";
+import { UNTHROTTLED } from "../../../local-store/chunk-throttle.ts";
 import type { V1Deps } from "./services.ts";
 import { type Scheduler, BUDGET_MS } from "../../../flow/scheduler.ts";
 

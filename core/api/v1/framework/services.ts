@@ -13,8 +13,8 @@ import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.
 import { judgeRecords } from "../../../replica/record-space.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
-import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
-import { scheduleList } from "../../scheduled-steps.ts";
+import { MemberStore, type MemberStoreOptions } from "../../../local-store/member-store.ts";
+import { scheduleList } from "../../../local-store/scheduled-steps.ts";
 import { LeaderPermits } from "./leader-permits.ts";
 import type { HealthServices } from "../../../health/services.ts";
 

@@ -3,7 +3,7 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { extrasOp } from "../../../recipes/requests.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
 import type { LeaseGrant, Operation, TxnRequest } from "../../../store/command.ts";
-import type { MemberStore } from "../../member-store.ts";
+import type { MemberStore } from "../../../local-store/member-store.ts";
 import { ttlSecondsOf } from "./wire.ts";
 
 /** Whether any put of a transaction has a `ttl`. */

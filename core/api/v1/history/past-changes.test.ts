@@ -3,7 +3,7 @@ import { ascii, successor } from "../../../bytes/bytes.ts";
 import { putOp, txnOf } from "../../../recipes/requests.ts";
 import type { CommandBody } from "../../../store/command.ts";
 import { StateMachine } from "../../../store/state-machine.ts";
-import { MemoryLimits } from "../../memory-limits.ts";
+import { MemoryLimits } from "../../../local-store/memory-limits.ts";
 import type { Call } from "../framework/operation.ts";
 import { pastChanges } from "./past-changes.ts";
 

@@ -12,7 +12,7 @@ import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { checkCurrent, mayRead } from "../../../access/authorised-member.ts";
 import { checkUser } from "../../../access/before-proposing.ts";
 import { nameOf } from "../../../access/caller.ts";
-import { MemberStore } from "../../member-store.ts";
+import { MemberStore } from "../../../local-store/member-store.ts";
 import type { ClusterEvent } from "./cluster-event-log.ts";
 import { RECIPE_EVENT_KINDS, type RecipeEvent } from "./recipe-event.ts";
 import { readersFor, sourcesOf } from "./recipe-events.ts";

@@ -5,7 +5,7 @@ import { isName, nameOfKey } from "../../../recipes/names.ts";
 import { deleteOp, modifiedAt, oneKey, putOp, txnOf } from "../../../recipes/requests.ts";
 import type { CommandSession, KeyValue, Operation, TxnResult } from "../../../store/command.ts";
 import { readKey } from "../../../replica/read-keys.ts";
-import { MemberStore } from "../../member-store.ts";
+import { MemberStore } from "../../../local-store/member-store.ts";
 import { type ConditionHeaders, conditionsOf } from "../framework/conditions.ts";
 import type { Call } from "../framework/operation.ts";
 import { withSchemaCheck } from "../operations/config/schema-checks.ts";

@@ -5,7 +5,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { deleteOp, isAt, oneKey, txnOf } from "../../../recipes/requests.ts";
 import type { Operation, TxnResult, CommandSession } from "../../../store/command.ts";
-import type { MemberStore } from "../../member-store.ts";
+import type { MemberStore } from "../../../local-store/member-store.ts";
 
 export interface RequestStart {
   /** The store's revision at the first delivery. */

@@ -23,7 +23,7 @@ import { problemOf, problemSchema } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import { type RunOptions, needsPreparation, runTxn } from "../framework/txn-run.ts";
 import { txnIn, txnOut, txnToJson } from "../framework/wire.ts";
-import { scheduleRead } from "../../scheduled-reads.ts";
+import { scheduleRead } from "../../../local-store/scheduled-reads.ts";
 import { flowOf } from "../../../access/requester.ts";
 import { runAndRelease } from "./locks/txn-release.ts";
 import { txnsAddAtLeader } from "./queues/leader-additions.ts";

@@ -8,7 +8,7 @@ import { eventBytes } from "../../../store/watch/record-events.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { readOf } from "../../../recipes/requests.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import { type MemberStore, checkRevisionExists } from "../../member-store.ts";
+import { type MemberStore, checkRevisionExists } from "../../../local-store/member-store.ts";
 import { flagParam, optionalBytesParam, waitParam } from "../framework/fields.ts";
 import { LazyList, longJson } from "../framework/long-json.ts";
 import { type Call, operation } from "../framework/operation.ts";

@@ -22,7 +22,7 @@ import { createdAt, deleteOp, foundAt, oneKey, putOp, txnOf } from "../../../rec
 import { untilFree } from "../../../recipes/locks/acquisition.ts";
 import type { Member } from "../../../replica/member.ts";
 import { type KeyValue, type LeaseId, NO_LEASE, type TxnRequest, type TxnResult } from "../../../store/command.ts";
-import { MemberStore, type MemberStoreOptions } from "../../member-store.ts";
+import { MemberStore, type MemberStoreOptions } from "../../../local-store/member-store.ts";
 import type { Cancellation } from "./cancellation.ts";
 import type { Every } from "../watch/watch.ts";
 

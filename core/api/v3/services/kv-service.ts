@@ -28,7 +28,7 @@ import { LongRange } from "../../../store/mvcc/long-range.ts";
 import { isFiltered } from "../../../store/mvcc/range-request.ts";
 import { type LongMessage, LongReply, deletedKeys, executedTxn, foundKeys, longRange, longTxn } from "./long-reply.ts";
 import { checkPrevious } from "../../../access/previous-values.ts";
-import { replyBytes, scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
+import { replyBytes, scheduleRead, BUDGET_BYTES } from "../../../local-store/scheduled-reads.ts";
 import type { SlicingHost } from "../../sliced-reply.ts";
 import { rangeParts } from "./range-stream.ts";
 import { checkRequestSize } from "../codec/message-size.ts";

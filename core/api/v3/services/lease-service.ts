@@ -22,7 +22,7 @@ import type {
   LeaseTimeToLiveResponseMessage,
 } from "../codec/messages.ts";
 import { headerOf } from "./response-header.ts";
-import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
+import { scheduleRead, BUDGET_BYTES } from "../../../local-store/scheduled-reads.ts";
 import type { Requester } from "../../../access/requester.ts";
 import type { Steps } from "../../../flow/steps.ts";
 

@@ -42,7 +42,7 @@ import { headerOf } from "./response-header.ts";
 import type { SnapshotFormat } from "./snapshot-format.ts";
 import { snapshotMessages } from "./snapshot-messages.ts";
 import type { Scheduler } from "../../../flow/scheduler.ts";
-import { scheduleRead, BUDGET_BYTES } from "../../scheduled-reads.ts";
+import { scheduleRead, BUDGET_BYTES } from "../../../local-store/scheduled-reads.ts";
 
 const GET = 0;
 const ACTIVATE = 1;

@@ -18,7 +18,7 @@ import { ROOT } from "../../../../store/auth/auth-store.ts";
 import type { LeaseId, CommandSession } from "../../../../store/command.ts";
 import { ONE_COMMAND } from "../../../../store/sessions.ts";
 import type { ApiReply, ReplySink } from "../../../http/exchange.ts";
-import type { MemberStore } from "../../../member-store.ts";
+import type { MemberStore } from "../../../../local-store/member-store.ts";
 import { recordStart, revisionOfStep } from "../../idempotency/start-revision.ts";
 import { contextAs } from "../../../../leader/runner-context.ts";
 import type { Call } from "../../framework/operation.ts";

@@ -5,7 +5,7 @@ import { startTestStore } from "../../../../../test/helpers/deployed-test-store.
 import { takeMessages } from "../../../../recipes/queues/queue-take.ts";
 import type { TxnRequest } from "../../../../store/command.ts";
 import { StateMachine } from "../../../../store/state-machine.ts";
-import { MemberStore } from "../../../member-store.ts";
+import { MemberStore } from "../../../../local-store/member-store.ts";
 
 async function addBacklog(queue: Queue<string>, group: string, length: number): Promise<void> {
   for (let n = 0; n < length; n += 50) await queue.putAll(Array<string>(Math.min(50, length - n)).fill(group), { group });

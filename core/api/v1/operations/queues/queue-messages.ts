@@ -19,7 +19,7 @@ import {
 import { afterWrite } from "../../../../recipes/retry.ts";
 import { errAbsent } from "../../../../errors.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
-import type { MemberTxnOptions } from "../../../member-store.ts";
+import type { MemberTxnOptions } from "../../../../local-store/member-store.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, nameParam } from "../../framework/fields.ts";

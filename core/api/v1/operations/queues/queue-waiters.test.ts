@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { RecipeLab } from "../../../../../test/helpers/recipe-lab.ts";
 import { V1Cluster } from "../../../../../test/helpers/v1-cluster.ts";
 import { ascii } from "../../../../bytes/bytes.ts";
-import { MemberStore } from "../../../member-store.ts";
+import { MemberStore } from "../../../../local-store/member-store.ts";
 import { enqueue } from "../../../../recipes/queues/queue.ts";
 import { QueueWaiters } from "./queue-waiters.ts";
 import type { V1Services } from "../../framework/services.ts";

@@ -36,7 +36,7 @@ import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { empty, etagOf, json } from "../../framework/reply.ts";
 import type { V1Services } from "../../framework/services.ts";
-import { scheduleRead } from "../../../scheduled-reads.ts";
+import { scheduleRead } from "../../../../local-store/scheduled-reads.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
 import { contextAs } from "../../../../leader/runner-context.ts";

@@ -6,8 +6,8 @@ import { sqliteStorage } from "../../../../../test/helpers/sqlite-storage.ts";
 import { ascii } from "../../../../bytes/bytes.ts";
 import { publish } from "../../../../recipes/queues/topic.ts";
 import { StateMachine } from "../../../../store/state-machine.ts";
-import { MemberStore } from "../../../member-store.ts";
-import { MemoryLimits } from "../../../memory-limits.ts";
+import { MemberStore } from "../../../../local-store/member-store.ts";
+import { MemoryLimits } from "../../../../local-store/memory-limits.ts";
 import { readPage } from "./topic-pages.ts";
 
 test("a database-backed store loads only the events that fit on a page", async () => {

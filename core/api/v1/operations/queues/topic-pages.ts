@@ -19,7 +19,7 @@ import type { StoreView } from "../../../../store/store-view.ts";
 import { lazyKeys } from "../../framework/lazy-lists.ts";
 import type { Call } from "../../framework/operation.ts";
 import { type Reader, scanHistory } from "../../history/past-changes.ts";
-import { scheduleRead } from "../../../scheduled-reads.ts";
+import { scheduleRead } from "../../../../local-store/scheduled-reads.ts";
 
 /** Selects the events of a page. */
 export interface PageOptions {

@@ -3,7 +3,7 @@
  * linearizable through the member's read barrier; transactions that only read do not go through the log.
  */
 import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
-import { mayHaveHappened } from "./http/error-table.ts";
+import { mayHaveHappened } from "../api/http/error-table.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
 import type { Member, ProposalAttributes } from "../replica/member.ts";
 import type {
@@ -27,8 +27,8 @@ import { isKnownToBeLong, hasLazyList, listsOf, prepareAll } from "../store/long
 import { checkPrevious } from "../access/previous-values.ts";
 import { eventsBytes } from "../store/watch/record-events.ts";
 import { searchInSlices, unlimitedRanges } from "./sliced-search.ts";
-import type { CallerName } from "../health/service-callers.ts";
-import { serviceOfRange, serviceRequestsOf } from "../health/service-requests.ts";
+import type { CallerName } from "./service-callers.ts";
+import { serviceOfRange, serviceRequestsOf } from "./service-requests.ts";
 import { WatchReader } from "./watch-reader.ts";
 import type { Scheduler } from "../flow/scheduler.ts";
 import type { Requester } from "../access/requester.ts";

@@ -3,7 +3,7 @@ import { settle } from "../../test/helpers/stream-call.ts";
 import { type Bytes, ascii } from "../bytes/bytes.ts";
 import { gate } from "../../test/helpers/gate.ts";
 import { ENTRIES_PER_SLICE, LIST_READS_MAX, MemoryLimits } from "./memory-limits.ts";
-import { SlicedReply } from "./sliced-reply.ts";
+import { SlicedReply } from "../api/sliced-reply.ts";
 import { schedulerOn } from "../../test/helpers/manual-loop.ts";
 
 const MIB = 2 ** 20;
