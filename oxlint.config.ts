@@ -28,7 +28,7 @@ const CLIENT = [
     message: "The client runs everywhere: fetch, timers and Web Crypto are all it asks of its host (client/host.ts).",
   },
   {
-    group: ["**/core/{access,api,health,leader}/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
+    group: ["**/core/{access,api,health,leader,local-store}/**", "**/replica/**", "**/raft/**", "hono", "hono/**", "zod"],
     message: "The client is small: it has nothing of the server but core/recipes, core/bytes and core/errors.",
   },
   {
@@ -61,7 +61,7 @@ function layerRules(folder: string, index: number): OxlintOverride {
 }
 
 /** The upper folders of the core, lowest first. Each may import only those before it, and the rest of the core imports none of them. */
-const CORE_LAYERS = ["access", "leader", "health", "api"];
+const CORE_LAYERS = ["access", "local-store", "leader", "health", "api"];
 const coreLayersFrom = (index: number) => ({
   group: CORE_LAYERS.slice(index).map((name) => `**/${name}/**`),
   message: `The core imports in one direction: ${CORE_LAYERS.toReversed().join(" > ")} > the rest. Move what you need down, or add it to the services of this folder.`,
@@ -226,7 +226,7 @@ export default defineConfig({
               { group: ["node:*"], message: "The console runs in browsers." },
               {
                 group: [
-                  "**/core/{access,api,health,leader,raft,replica,store,tokens}/**",
+                  "**/core/{access,api,health,leader,local-store,raft,replica,store,tokens}/**",
                   "**/adapters/**",
                   "**/runtime-*/**",
                   `!${REPLY_TYPES}`,

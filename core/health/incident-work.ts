@@ -28,6 +28,7 @@ import type { HealthServices } from "./services.ts";
 import { RECORDS_MAX } from "../leader/expiry-records.ts";
 import { type DownService, type PeerFacts, type RequiredService, findServiceProblems } from "./service-problems.ts";
 import { instancesUnder } from "../leader/service-scans.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 
 /** A client is reported after this long without progress. */
 const STALLED_MS = 60_000;
@@ -147,7 +148,7 @@ class Scan {
   constructor(services: HealthServices, caller: Caller) {
     this.#services = services;
     this.#caller = caller;
-    this.#context = { store: services.storeFor(services.member), host: services.host };
+    this.#context = { store: new MemberStore(services.member, services), host: services.host };
     this.#nowMs = services.host.clockMs();
   }
 

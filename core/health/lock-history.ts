@@ -7,7 +7,7 @@ import { isCompacted } from "../recipes/retry.ts";
 import { type KeyRange, type KeyValue, NO_LEASE } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import type { HealthServices } from "./services.ts";
-import type { Store } from "../recipes/client-port.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 
 /** Maximum history searches per wait queue. A lock can have thousands of readers. */
 const SEARCHES_MAX = 50;
@@ -15,7 +15,7 @@ const SEARCHES_MAX = 50;
 export class WaitQueueHistory {
   readonly #store: StoreView;
   /** Reads in time slices: a past revision is found among all keys that were ever in the queue. */
-  readonly #reader: Store;
+  readonly #reader: MemberStore;
   readonly #kind: Kind;
   readonly #range: KeyRange;
   /** The holders' keys, by revision. */
@@ -25,7 +25,7 @@ export class WaitQueueHistory {
   /** @param key the key of any client in the wait queue */
   constructor(services: HealthServices, kind: Kind, key: Bytes) {
     this.#store = services.member.store;
-    this.#reader = services.storeFor(services.member);
+    this.#reader = new MemberStore(services.member, services);
     this.#kind = kind;
     this.#range = keysUnder(key.slice(0, key.indexOf("/", kindPrefix(kind).length) + 1) as Bytes);
   }

@@ -7,14 +7,19 @@ import { AuthorisedMember } from "../access/authorised-member.ts";
 import type { Caller } from "../access/caller.ts";
 import { isTokenRevoked } from "../access/revoked-tokens.ts";
 import type { LeaderServices } from "./services.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 
 /** The `problem` of a target, a subscription or a schedule. */
 export const TOKEN_REVOKED =
   "the token with which it was declared has been revoked, or is from before a restore of the namespace: declare it again";
 
 /** The store with the permissions of a user. @param more the rest of the caller */
-export function contextAs(services: LeaderServices, user: string, more?: Omit<Caller, "user">): RecipeContext {
-  return { store: services.storeFor(new AuthorisedMember(services.member, { ...more, user })), host: services.host };
+export function contextAs(
+  services: LeaderServices,
+  user: string,
+  more?: Omit<Caller, "user">,
+): RecipeContext & { readonly store: MemberStore } {
+  return { store: new MemberStore(new AuthorisedMember(services.member, { ...more, user }), services), host: services.host };
 }
 
 /**
@@ -23,7 +28,9 @@ export function contextAs(services: LeaderServices, user: string, more?: Omit<Ca
  * @throws QuorateError permissionDenied, with a message that can be shown as the `problem`
  */
 export function contextOfAuthor(services: LeaderServices, author: Author): RecipeContext {
-  return { store: services.storeFor(memberOfAuthor(services, author), author), host: services.host };
+  const store = new MemberStore(memberOfAuthor(services, author), services);
+  store.nameCaller = () => ({ kind: "job", user: author.by || undefined });
+  return { store, host: services.host };
 }
 
 /** The member behind `contextOfAuthor`, for local reads. @throws QuorateError permissionDenied */

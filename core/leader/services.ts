@@ -1,12 +1,11 @@
 /** What the runners, and the readers of their state, depend on. `V1Services` implements it. */
 import type { Hmac } from "../bytes/hmac.ts";
-import type { Scheduler } from "../flow/scheduler.ts";
-import type { Host, Store } from "../recipes/client-port.ts";
-import type { Author } from "../recipes/push/author.ts";
+import type { Host } from "../recipes/client-port.ts";
 import type { Outbound } from "../recipes/push/outbound-port.ts";
 import type { NextTick } from "../recipes/queues/schedule.ts";
 import type { Prober } from "../recipes/registry/service-check.ts";
 import type { Member } from "../replica/member.ts";
+import type { MemberStoreOptions } from "../local-store/member-store.ts";
 
 /** A job that was denied permission. */
 export interface JobRefusal {
@@ -18,7 +17,7 @@ export interface JobRefusal {
   readonly error: Error;
 }
 
-export interface LeaderServices {
+export interface LeaderServices extends MemberStoreOptions {
   readonly member: Member;
   /** Maximum size of a request body; for transactions, of its decoded content. */
   readonly maxRequestBytes: number;
@@ -41,14 +40,6 @@ export interface LeaderServices {
   readonly hmac?: Hmac | undefined;
   /** Clock and random numbers for recipes on this member. */
   readonly host: Host;
-  readonly scheduler: Scheduler;
-  /** Maximum number of operations, and of comparisons, in a transaction. */
-  readonly maxTxnOps: number;
-  /**
-   * Returns the store that recipes use, with the permissions of `member`.
-   * @param author reported as the caller of the services that are listed through it
-   */
-  readonly storeFor: (member: Member, author?: Author) => Store;
   /** Called for an unexpected error. */
   readonly onInternalError: (error: unknown) => void;
   /** The services of all namespaces. Only the default store of a cluster has it. */

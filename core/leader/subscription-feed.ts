@@ -30,6 +30,7 @@ import type { LeaderServices } from "./services.ts";
 import { readBacklog } from "./subscription-backlog.ts";
 import { type PendingMessage, bodyOf, groupOf, messagesOf, resetAt } from "./subscription-messages.ts";
 import { permissionProblem } from "./subscription-state.ts";
+import { MemberStore } from "../local-store/member-store.ts";
 
 /** Soft limit of the events that are read at once, and of the messages in a transaction. */
 const BATCH_BYTES = 256 * 1024;
@@ -284,6 +285,6 @@ export class SubscriptionFeed {
   #context(): RecipeContext {
     const { member, host } = this.#services;
     const caller = { user: ROOT, revision: member.store.auth.revision };
-    return { store: this.#services.storeFor(new AuthorisedMember(member, caller)), host };
+    return { store: new MemberStore(new AuthorisedMember(member, caller), this.#services), host };
   }
 }

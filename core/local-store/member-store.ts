@@ -3,7 +3,7 @@
  * linearizable through the member's read barrier; transactions that only read do not go through the log.
  */
 import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
-import { mayHaveHappened } from "../api/http/error-table.ts";
+import { mayHaveHappened } from "../replica/unknown-outcome.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
 import type { Member, ProposalAttributes } from "../replica/member.ts";
 import type {

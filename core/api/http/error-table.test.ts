@@ -1,7 +1,8 @@
 import { describe, expect, it } from "vitest";
 import * as errors from "../../errors.ts";
 import { CODES, type ErrorCode } from "../../errors.ts";
-import { mayHaveHappened, statusOf } from "./error-table.ts";
+import { statusOf } from "./error-table.ts";
+import { mayHaveHappened } from "../../replica/unknown-outcome.ts";
 import { v3Error } from "../v3/gateway/error-reply.ts";
 
 const noBug = (error: unknown): void => {

@@ -1,21 +1,9 @@
 /**
- * Whether a write may have happened in spite of an error, and how etcd's gateway reports one. The HTTP status follows from the code as in etcd 3.4's gateway
+ * How etcd's gateway reports an error. The HTTP status follows from the code as in etcd 3.4's gateway
  * (grpc-gateway 1.9: FailedPrecondition is 412 there, 400 from etcd 3.5 on). The v2 view has its own numbers and statuses, next to its replies.
  */
-import type { ErrorReason } from "../../error-reasons.ts";
 import { type ErrorCode, QuorateError, isQuorateError } from "../../errors.ts";
 import type { Credentials, RequestSource } from "../../access/credentials.ts";
-
-/** After an error with one of these reasons, a write may have had its effect. After all others, nothing was changed. */
-const UNKNOWN: ReadonlySet<ErrorReason> = new Set<ErrorReason>([
-  "connectionLost",
-  "internal",
-  "leaderChanged",
-  "leaderTransferTimeout",
-  "stopped",
-  "storageFailed",
-  "timeout",
-]);
 
 const STATUS: Readonly<Record<ErrorCode, number>> = {
   canceled: 408,
@@ -58,11 +46,6 @@ const STATUS_TEXT: Readonly<Record<number, string>> = {
   504: "Gateway Timeout",
   507: "Insufficient Storage",
 };
-
-/** Whether a write that failed may have had its effect. */
-export function mayHaveHappened({ reason, details }: QuorateError): boolean {
-  return UNKNOWN.has(reason) || details["outcome"] === "unknown";
-}
 
 /** The HTTP status of a code in etcd 3.4's gateway. */
 export function statusOf(code: ErrorCode): number {

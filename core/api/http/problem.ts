@@ -7,7 +7,8 @@ import * as z from "zod";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import type { ErrorReason } from "../../error-reasons.ts";
 import { type ErrorCode, QuorateError, errUserEmpty } from "../../errors.ts";
-import { mayHaveHappened, statusOf, statusText } from "./error-table.ts";
+import { statusOf, statusText } from "./error-table.ts";
+import { mayHaveHappened } from "../../replica/unknown-outcome.ts";
 import type { ApiReply } from "./exchange.ts";
 import type { Credentials } from "../../access/credentials.ts";
 

@@ -13,15 +13,11 @@ import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.
 import { judgeRecords } from "../../../replica/record-space.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
-import { MemberStore, type MemberStoreOptions } from "../../../local-store/member-store.ts";
 import { scheduleList } from "../../../local-store/scheduled-steps.ts";
 import { LeaderPermits } from "./leader-permits.ts";
 import type { HealthServices } from "../../../health/services.ts";
 
-/** The services that `v1Services` derives from the others. */
-type Derived = "host" | "storeFor";
-
-export interface V1Deps extends MemberStoreOptions, Omit<HealthServices, Derived> {
+export interface V1Deps extends Omit<HealthServices, "host"> {
   readonly authenticator: Authenticator;
   /** Cryptographically secure random bytes. */
   readonly randomBytes: (count: number) => Uint8Array;
@@ -50,7 +46,7 @@ export interface V1Deps extends MemberStoreOptions, Omit<HealthServices, Derived
   readonly schemas?: SchemaHost | undefined;
 }
 
-export interface V1Services extends V1Deps, Pick<HealthServices, Derived> {
+export interface V1Services extends V1Deps, Pick<HealthServices, "host"> {
   readonly leaderPermits: LeaderPermits;
 }
 
@@ -96,10 +92,5 @@ export function v1Services(deps: V1Deps): V1Services {
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleList(scheduler, deps.memoryLimits, entries, steps),
   };
-  const storeFor: V1Services["storeFor"] = (through, author) => {
-    const store = new MemberStore(through, deps);
-    if (author !== undefined) store.nameCaller = () => ({ kind: "job", user: author.by || undefined });
-    return store;
-  };
-  return { ...deps, host, storeFor, leaderPermits };
+  return { ...deps, host, leaderPermits };
 }

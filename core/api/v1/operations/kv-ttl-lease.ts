@@ -3,7 +3,7 @@ import { errBadField, isQuorateError } from "../../../errors.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
 import { isStoreFull } from "../../../replica/capacity.ts";
 import type { CommandSession, LeaseId, TxnExtras } from "../../../store/command.ts";
-import { mayHaveHappened } from "../../http/error-table.ts";
+import { mayHaveHappened } from "../../../replica/unknown-outcome.ts";
 import type { Call } from "../framework/operation.ts";
 import { leaseOfSession } from "../idempotency/idempotency-key.ts";
 import { settleRefusal } from "../idempotency/repeat-aware-member.ts";
