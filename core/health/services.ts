@@ -5,8 +5,6 @@ import type { SeenFacts } from "../replica/member-facts.ts";
 import type { Member } from "../replica/member.ts";
 
 export interface HealthServices extends LeaderServices {
-  /** Name of the namespace. Absent for the default store. */
-  readonly namespace?: string | undefined;
   /** The state of all stores, without starting their services. Only the default store of a cluster has it. */
   readonly namespaceStores?: (() => readonly { readonly name: string; readonly store: Member["store"] }[]) | undefined;
   /** See `Jobs.problems`. */

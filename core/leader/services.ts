@@ -19,6 +19,8 @@ export interface JobRefusal {
 
 export interface LeaderServices extends MemberStoreOptions {
   readonly member: Member;
+  /** Name of the namespace. Absent for the default store. */
+  readonly namespace?: string | undefined;
   /** Maximum size of a request body; for transactions, of its decoded content. */
   readonly maxRequestBytes: number;
   /** Milliseconds since 1970. */

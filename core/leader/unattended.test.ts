@@ -227,7 +227,7 @@ describe.each(["latch", "cycle"])("a target whose queue has a members condition 
     const key = ascii(`/quorate/groups/${group}/one`);
     await write(putOp(key, ascii("{}")));
     const record = { kvs: member.store.range(readOf(oneKey(key))).kvs } as unknown as RevisionRecord;
-    return [runners.all.find((runner) => job instanceof PushRunner)!, new PushRunner(services)].map((runner) =>
+    return [runners.all.find((runner) => runner instanceof PushRunner)!, new PushRunner(services)].map((runner) =>
       runner.isConcernedBy(record),
     );
   }
