@@ -1,6 +1,7 @@
 /** Takes and verifies a backup of the whole store. Also verifies existing backup files. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { NAMESPACE, STORE } from "../base.ts";
+import { NAMESPACE } from "../base.ts";
+import { Command, addressed } from "../parts/commands.tsx";
 import { Failure, Nothing } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
@@ -17,6 +18,8 @@ type State =
 
 export function Backups() {
   const [state, setState] = useState<State>({ is: "nothing" });
+  /** The name of the last file that this page has saved. */
+  const [taken, setTaken] = useState<string>();
   const over = useRef(new AbortController());
   useEffect(() => () => over.current.abort(), []);
   const run = async (name: string, check: (onBytes: (bytes: number) => void) => Promise<number>): Promise<void> => {
@@ -32,6 +35,7 @@ export function Backups() {
     void run(name, async (onBytes) => {
       const file = await takeBackup(onBytes, over.current.signal);
       saveFile(name, file);
+      setTaken(name);
       return file.size;
     });
   };
@@ -80,18 +84,41 @@ export function Backups() {
       <h2>Restore</h2>
       {NAMESPACE === undefined ? (
         <p>
-          On the machine of a new member: <code>quorate snapshot restore FILE --data-dir DIR</code>. To bring back only some keys, use{" "}
-          <code>quorate import --only PREFIX FILE</code>.
+          On the machine of a new member: <Command text="quorate snapshot restore FILE --data-dir DIR" />
         </p>
       ) : (
-        <p>
-          Run{" "}
-          <code>
-            quorate namespace restore {NAMESPACE} FILE --from default --endpoints {STORE}
-          </code>
-          . To bring back only some keys, use <code>quorate import --only PREFIX FILE --endpoints {STORE}</code>.
+        <RestoreNamespace taken={taken} />
+      )}
+      <p>
+        To bring back only some keys:{" "}
+        <Command text={addressed(`quorate import --only PREFIX FILE${NAMESPACE === undefined ? " --from-namespace default" : ""}`)} />
+      </p>
+    </>
+  );
+}
+
+/**
+ * The backup of a namespace has it as its default store. With a backup of the cluster, `--from default` would give the namespace the keys
+ * of another store, so it is printed only with the name of a file that this page has saved.
+ */
+function RestoreNamespace({ taken }: { readonly taken: string | undefined }) {
+  const restore = (file: string): string => addressed(`quorate namespace restore ${NAMESPACE} ${file} --overwrite`);
+  return (
+    <>
+      <p>
+        A restore changes and deletes the keys that were written since the backup. To count them first, add <code>--dry-run</code>.
+      </p>
+      {taken !== undefined && (
+        <p data-restore="taken">
+          From the backup that you have just taken: <Command text={`${restore(taken)} --from default`} />
         </p>
       )}
+      <p data-restore="cluster">
+        From a backup of the whole cluster: <Command text={restore("FILE")} />
+      </p>
+      <p>
+        For an earlier backup from this page, and for no other file, add <code>--from default</code>.
+      </p>
     </>
   );
 }

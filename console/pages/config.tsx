@@ -16,7 +16,7 @@ import { OtherStores } from "../parts/namespaces/other-stores.tsx";
 import { Choice, Form } from "../parts/form.tsx";
 import { Name } from "../parts/name.tsx";
 import { type NamespaceValue as Value, allOf, valuesIn } from "../parts/recipes/namespace-values.ts";
-import { NAMES_MAX } from "../parts/recipes/names-of.ts";
+import { NextPart, partAfter } from "../parts/next-part.tsx";
 import { NewItem } from "../parts/keys/new-item.tsx";
 import { Paged } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
@@ -32,7 +32,8 @@ export function Config({ rest }: { readonly rest: string }) {
 }
 
 function Configurations() {
-  const polled = useLive({ prefix: CONFIG }, rolloutsNow);
+  const after = partAfter();
+  const polled = useLive({ prefix: CONFIG }, (signal) => rolloutsNow(signal, after), { key: after });
   const { error } = polled;
   const value = polled.value?.rollouts;
   if (value === undefined) return insteadOf(polled, "configurations");
@@ -46,9 +47,8 @@ function Configurations() {
           pathFor={(name) => `config/${nameSegment(name)}`}
         />
       </div>
-      {value.length === 0 && <Empty example="quorate config publish shop limit=10">No configuration has been published yet.</Empty>}
-      {value.length === NAMES_MAX && (
-        <Nothing>{`Showing the first ${NAMES_MAX} configurations. The others are at /console/config/NAME.`}</Nothing>
+      {value.length === 0 && after === "" && (
+        <Empty example="quorate config publish shop limit=10">No configuration has been published yet.</Empty>
       )}
       {value.length > 0 && (
         <Table label="Configurations" columns={["Configuration", { number: "Published at revision" }, "Rollout"]}>
@@ -67,6 +67,7 @@ function Configurations() {
           ))}
         </Table>
       )}
+      <NextPart page="config" last={polled.value?.last} />
     </>
   );
 }

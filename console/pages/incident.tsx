@@ -23,14 +23,15 @@ import {
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
 import { type ApiCall, send } from "../api.ts";
-import { CLUSTER, STORE } from "../base.ts";
+import { STORE } from "../base.ts";
 import { nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
 import { Space } from "../parts/cluster/space.tsx";
 import { diagnosed } from "../parts/cluster/diagnosis.ts";
 import { namespacesByOutage, splitDown, withOutages } from "../parts/cluster/outages.ts";
-import { Commands } from "../parts/commands.tsx";
+import { Command, Commands } from "../parts/commands.tsx";
+import { Excerpt } from "../parts/excerpt.tsx";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
@@ -140,7 +141,7 @@ function Unreachable({ sinceMs }: { readonly sinceMs: number }) {
           <ol>
             <li>Check that this computer reaches {new URL(STORE).host}: its network, a VPN, a tunnel.</li>
             <li>
-              <Commands text="On the machine of a member, run `quorate doctor`. It prints what this page shows." />
+              On the machine of a member, run <Command text="quorate doctor" />. It prints what this page shows.
             </li>
           </ol>
         </dd>
@@ -210,14 +211,14 @@ function Verdict({ report }: { readonly report: Report }) {
           )}
           <dt>What still works</dt>
           <dd>
-            <Commands text={works} />
+            <Commands text={works} store={STORE} />
           </dd>
           <dt>What to do</dt>
           <dd>
             <ol>
               {next.map((step) => (
                 <li key={step}>
-                  <Commands text={step.replaceAll("--endpoints URL/ns/", `--endpoints ${CLUSTER}/ns/`)} />
+                  <Commands text={step} />
                 </li>
               ))}
             </ol>
@@ -282,12 +283,12 @@ function Details({ report }: { readonly report: Report }) {
                 <td>
                   <span class={`tag ${status === "critical" ? "bad" : "warn"}`}>{status}</span>
                 </td>
-                <td class="long">{output === "" ? <span class="nothing">reported by the instance</span> : <Name text={output} />}</td>
+                <td class="long">{output === "" ? <span class="nothing">reported by the instance</span> : <Excerpt text={output} />}</td>
                 <td>{since === undefined ? "unknown" : <When ms={since} />}</td>
               </tr>
             ))}
           </Table>
-          <More list={failing} />
+          <More list={failing} pages={["services"]} />
         </>
       )}
       {held !== undefined && held.count > 0 && (
@@ -315,7 +316,7 @@ function Details({ report }: { readonly report: Report }) {
               </tr>
             ))}
           </Table>
-          <More list={held} />
+          <More list={held} pages={["locks"]} />
         </>
       )}
       {still !== undefined && still.count > 0 && (
@@ -341,7 +342,7 @@ function Details({ report }: { readonly report: Report }) {
               </tr>
             ))}
           </Table>
-          <More list={still} />
+          <More list={still} pages={["queues", "config"]} />
         </>
       )}
       <UnusableServices title={`${unusableText(unasked.count)}, and no known caller`} list={unasked} />
@@ -367,7 +368,7 @@ function UnusableServices({ title, list }: { readonly title: string; readonly li
           </tr>
         ))}
       </Table>
-      <More list={list} />
+      <More list={list} pages={["services"]} />
     </>
   );
 }
@@ -396,19 +397,39 @@ function Failures({ report }: { readonly report: Report }) {
               <Name text={title} />
             </th>
             <td class="long">
-              <Name text={problem} />
+              <Excerpt text={problem} />
             </td>
           </tr>
         ))}
       </Table>
-      {jobs !== undefined && <More list={jobs} />}
-      {deadLetters !== undefined && <More list={deadLetters} />}
+      {jobs !== undefined && <More list={jobs} pages={["jobs", "schedules", "queues"]} />}
+      {deadLetters !== undefined && <More list={deadLetters} pages={["queues"]} />}
     </>
   );
 }
 
-function More({ list: { count, first } }: { readonly list: { readonly count: number; readonly first: readonly unknown[] } }) {
-  return count > first.length ? <Nothing>and {counted(count - first.length, "more", "more")}</Nothing> : null;
+const TITLES = { services: "Services", locks: "Locks", jobs: "Jobs", schedules: "Schedules", queues: "Queues", config: "Configuration" };
+
+interface MoreProps {
+  readonly list: { readonly count: number; readonly first: readonly unknown[] };
+  /** Where the others are listed. */
+  readonly pages: readonly (keyof typeof TITLES)[];
+}
+
+function More({ list: { count, first }, pages }: MoreProps) {
+  if (count <= first.length) return null;
+  return (
+    <Nothing>
+      and {counted(count - first.length, "more", "more")}. See{" "}
+      {pages.map((page, at) => (
+        <span key={page}>
+          {at > 0 && ", "}
+          <Link to={page}>{TITLES[page]}</Link>
+        </span>
+      ))}
+      .
+    </Nothing>
+  );
 }
 
 function Members({ members }: Pick<Report, "members">) {
@@ -447,7 +468,7 @@ function Member({ member }: { readonly member: IncidentMember }) {
         <span class={`tag ${reachable ? (role === "leader" ? "good" : "") : "bad"}`}>{reachable ? role : "not reachable"}</span>
         {problem !== undefined && (
           <small>
-            <Name text={problem} />
+            <Excerpt text={problem} />
           </small>
         )}
       </td>

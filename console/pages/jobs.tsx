@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import type { Subscription, TargetAttempt } from "../../client/client.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
+import { Excerpt } from "../parts/excerpt.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
@@ -82,7 +83,7 @@ function Row({ job }: { readonly job: JobSummary }) {
         {counts.inFlight > 0 && <span class="tag">{counts.inFlight} running</span>}
         {problem !== null && (
           <small>
-            <Name text={problem} />
+            <Excerpt text={problem} />
           </small>
         )}
       </th>

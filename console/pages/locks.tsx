@@ -10,7 +10,6 @@ import {
   waitsIn,
   displayName,
 } from "../../core/recipes/locks/holders.ts";
-import { writeIfUnchanged } from "../api.ts";
 import { base64Of, keySegment } from "../key-value.ts";
 import { Confirm } from "../parts/action.tsx";
 import { EndLease } from "../parts/keys/end-lease.tsx";
@@ -19,16 +18,16 @@ import { Filter } from "../parts/filter.tsx";
 import { LeaseCountdown, LeaseLink } from "../parts/keys/lease-countdown.tsx";
 import { Name, inText } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
+import { writeIfSame } from "../parts/recipes/write-if-same.ts";
 import { Table } from "../parts/table.tsx";
-import { counted } from "../parts/units.ts";
 import { type StoredKey, useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
 
 type WaitQueue = AnyQueue<StoredKey>;
 type Participant = AnyParticipant<StoredKey>;
 
-/** Maximum number of blocked holders listed. */
-const CHAINS_MAX = 20;
+/** Blocked holders per page. */
+const CHAIN_ROWS = 20;
 const ALL_KINDS = Object.keys(KINDS) as Kind[];
 /** All at one revision, because deadlocks span several locks. */
 const PREFIXES = ALL_KINDS.map((kind) => `/quorate/${kind}/`);
@@ -56,13 +55,16 @@ export function Locks() {
       ))}
       {chains.length > 0 && (
         <section aria-label="Blocked holders" class="notice">
-          {chains.slice(0, CHAINS_MAX).map((wait) => (
-            <p key={`${wait.who.session} ${wait.queue.name} ${wait.whom.session}`}>
-              <Name text={displayName(wait.who)} /> is blocking others while it waits for <Name text={wait.queue.name} />, held by{" "}
-              <Name text={displayName(wait.whom)} />.
-            </p>
-          ))}
-          {chains.length > CHAINS_MAX && <p>and {counted(chains.length - CHAINS_MAX, "more", "more")}</p>}
+          <Paged items={chains} what="blocked holder" rows={CHAIN_ROWS}>
+            {(shown) =>
+              shown.map((wait) => (
+                <p key={`${wait.who.session} ${wait.queue.name} ${wait.whom.session}`}>
+                  <Name text={displayName(wait.who)} /> is blocking others while it waits for <Name text={wait.queue.name} />, held by{" "}
+                  <Name text={displayName(wait.whom)} />.
+                </p>
+              ))
+            }
+          </Paged>
         </section>
       )}
       {queues.length > 0 && <Filter label="Name, owner or session" value={wanted} onInput={setWanted} />}
@@ -176,6 +178,11 @@ function EndSession({ participant }: { readonly participant: Participant }) {
   );
 }
 
+function barrierText(stored: StoredKey): string {
+  const owner = waitQueuesOf("barriers", [stored])[0]?.participants[0]?.owner;
+  return owner ? `closed by ${inText(owner)}` : "closed";
+}
+
 /** Opens the barrier, unless it has been reopened and closed again since it was displayed. */
 function Open({ name, participant }: { readonly name: string; readonly participant: Participant }) {
   const key = base64Of(participant.stored.key);
@@ -184,7 +191,7 @@ function Open({ name, participant }: { readonly name: string; readonly participa
       trigger="Open …"
       title={`Open the barrier ${inText(name)}?`}
       label="Open"
-      call={writeIfUnchanged(key, participant.stored.revision, { request_delete_range: { key } })}
+      call={writeIfSame(participant.stored, barrierText, { request_delete_range: { key } })}
       done={`Opened the barrier ${inText(name)}.`}
     >
       All waiting clients continue immediately.

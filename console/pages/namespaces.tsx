@@ -5,10 +5,10 @@ import { NAMESPACE } from "../base.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { DEFAULT_STORE, type ListedNamespace, type NamespacePage, listNamespaces, statusOf } from "../parts/namespaces/namespaces.ts";
 import { StoreLink } from "../parts/namespaces/store-link.tsx";
+import { NextPart, partAfter } from "../parts/next-part.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { type Column, Table } from "../parts/table.tsx";
 import { size } from "../parts/units.ts";
-import { currentRoute, goTo, goToPartBefore } from "../router.tsx";
 
 const ROWS = 25;
 const EVERY_MS = 3_000;
@@ -42,13 +42,12 @@ async function pageAfter(after: string, signal: AbortSignal): Promise<NamespaceP
 }
 
 export function Namespaces() {
-  const after = currentRoute().query.get("after") ?? "";
+  const after = partAfter();
   const polled = usePoll((signal) => pageAfter(after, signal), EVERY_MS, after);
   useEffect(() => () => usage.clear(), []);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "namespaces") ?? null;
   const { namespaces, more } = value;
-  const next = `namespaces?after=${namespaces.at(-1)?.name}`;
   return (
     <>
       {error !== undefined && <Failure error={error} />}
@@ -72,16 +71,7 @@ export function Namespaces() {
             ))}
         </Table>
       )}
-      {(more || after !== "") && (
-        <div class="bar">
-          <button disabled={after === ""} onClick={() => goToPartBefore("namespaces")}>
-            Previous
-          </button>
-          <button disabled={!more} onClick={() => goTo(next, { isNextPart: true })}>
-            Next
-          </button>
-        </div>
-      )}
+      <NextPart page="namespaces" last={more ? namespaces.at(-1)?.name : undefined} />
     </>
   );
 }

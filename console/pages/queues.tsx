@@ -2,9 +2,9 @@
 import { kindPrefix } from "../../core/recipes/names.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { useLive } from "../parts/keys/changes.ts";
-import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
+import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
-import { NAMES_MAX } from "../parts/recipes/names-of.ts";
+import { NextPart, partAfter } from "../parts/next-part.tsx";
 import { QUEUE_POLL_MS, QueueDetails, ageText } from "../parts/recipes/queue-details.tsx";
 import { type QueueState, queueStates } from "../parts/recipes/queue-states.ts";
 import { Table } from "../parts/table.tsx";
@@ -16,7 +16,8 @@ export function Queues({ rest }: { readonly rest: string }) {
 }
 
 function AllQueues() {
-  const polled = useLive({ prefix: kindPrefix("queues") }, queueStates, { everyMs: QUEUE_POLL_MS });
+  const after = partAfter();
+  const polled = useLive({ prefix: kindPrefix("queues") }, (signal) => queueStates(signal, after), { key: after, everyMs: QUEUE_POLL_MS });
   const { error } = polled;
   const value = polled.value?.queues;
   if (value === undefined) return insteadOf(polled, "queues");
@@ -24,8 +25,7 @@ function AllQueues() {
   return (
     <>
       {error !== undefined && <Failure error={error} />}
-      {value.length === NAMES_MAX && <Nothing>{`Showing the first ${NAMES_MAX} queues. The others are at /console/queues/NAME.`}</Nothing>}
-      {value.length === 0 ? (
+      {value.length === 0 && after === "" ? (
         <Empty example={`quorate queue put mails '{"to": "ann"}'`}>There are no queues yet.</Empty>
       ) : (
         <Table label="Queues" columns={["Queue", ...counts]}>
@@ -41,6 +41,7 @@ function AllQueues() {
           ))}
         </Table>
       )}
+      <NextPart page="queues" last={polled.value?.last} />
     </>
   );
 }

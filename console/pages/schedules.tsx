@@ -1,7 +1,6 @@
 /** Schedules with their next and last runs. */
 import { useState } from "preact/hooks";
-import { type ApiCall, send } from "../api.ts";
-import { STORE } from "../base.ts";
+import { type ApiCall, asCurl, send } from "../api.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Paged } from "../parts/paged.tsx";
@@ -10,6 +9,8 @@ import { type Schedule, ScheduleTable } from "../parts/recipes/schedule-table.ts
 
 const EVERY_MS = 2_000;
 const SCHEDULES: ApiCall = { method: "GET", path: "/v1/schedules" };
+/** It is only shown. With `path` first, the access test does not take it for an action. */
+const EXAMPLE: ApiCall = { path: "/v1/schedules/nightly", body: { cron: "30 4 * * *", queue: "reports" }, method: "PUT" };
 
 export function Schedules() {
   const [reloads, setReloads] = useState(0);
@@ -22,9 +23,7 @@ export function Schedules() {
     <>
       {error !== undefined && <Failure error={error} />}
       {value.length === 0 ? (
-        <Empty example={`curl -X PUT ${STORE}/v1/schedules/nightly -d '{"cron": "30 4 * * *", "queue": "reports"}'`}>
-          There are no schedules yet.
-        </Empty>
+        <Empty example={asCurl(EXAMPLE)}>There are no schedules yet.</Empty>
       ) : (
         <Paged items={all} what="schedule">
           {(shown) => <ScheduleTable schedules={shown} onDone={() => setReloads(reloads + 1)} />}

@@ -3,6 +3,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import type { ServiceRecords } from "../../diagnosis/incident.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { markedBy } from "../../core/recipes/registry/maintenance.ts";
+import { shellWord } from "../../core/shell-word.ts";
 import { nameAt } from "../key-value.ts";
 import { refreshReport } from "../parts/cluster/full-report.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
@@ -87,7 +88,7 @@ function OneService({ name, services: [health], records, onStatement }: ViewProp
 /** @param name empty for all services */
 function NoInstances({ name }: { readonly name: string }) {
   return (
-    <Empty example={`quorate service register ${name || "web"} web-1 10.0.0.1 --port 8080`}>
+    <Empty example={`quorate service register --port 8080 ${name.startsWith("-") ? "-- " : ""}${shellWord(name || "web")} web-1 10.0.0.1`}>
       No instances are registered{name === "" ? "" : ` for ${inText(name)}`}.
     </Empty>
   );

@@ -3,45 +3,58 @@
  * curl.
  */
 import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { isUnknown } from "../../client/outcome.ts";
 import { type ApiCall, asCurl, send } from "../api.ts";
 import { readOnly, token } from "../state.ts";
 import { copyText } from "./copy-text.ts";
 import { Dialog } from "./dialog.tsx";
-import { Failure } from "./failure.tsx";
+import { Failure, failureMessage } from "./failure.tsx";
 import { toast } from "./toasts.tsx";
 
 interface ActionProps {
   readonly label: string;
   /** The request to send, or a function that creates it, if that takes long. */
   readonly call: ApiCall | (() => ApiCall);
-  /** Message shown on success. */
-  readonly done: string;
+  /** Message shown on success, or a function that derives it from the reply, and throws if that says that nothing was done. */
+  readonly done: string | ((reply: unknown) => string);
   readonly danger?: boolean;
   readonly disabled?: boolean;
   readonly onDone?: (reply: unknown) => void;
 }
 
+const NO_RESPONSE = "No response was received, so the request may or may not have been carried out. Check before you try again.";
+
+/**
+ * Stops a request if its subject is no longer as the dialog has shown it, and says how it differs.
+ * @param describe completes "it is", with everything that the user's decision depends on
+ */
+export function unlessChanged<T>(shown: T, read: () => Promise<T>, describe: (state: T) => string): NonNullable<ApiCall["unless"]> {
+  return async () => {
+    const [before, now] = [describe(shown), describe(await read())];
+    return now === before ? undefined : `it was ${before}, and is now ${now}`;
+  };
+}
+
 export function Action({ label, call, done, danger = false, disabled = false, onDone }: ActionProps) {
   const [state, setState] = useState<{ readonly isBusy: boolean; readonly error?: unknown }>({ isBusy: false });
+  const isShown = useRef(true);
+  useEffect(() => () => void (isShown.current = false), []);
   if (readOnly.value === "yes") return null;
   const run = async (): Promise<void> => {
     setState({ isBusy: true });
-    const request = callIn(call);
+    let request: ApiCall | undefined;
     try {
+      request = callIn(call);
       const reply = await send<unknown>(request);
-      toast("done", done);
+      toast("done", typeof done === "string" ? done : done(reply));
       setState({ isBusy: false });
       onDone?.(reply);
-    } catch (error) {
-      const isOpen = isUnknown(error) && request.repeatable !== true;
-      setState({
-        isBusy: false,
-        error: isOpen
-          ? new Error("No response was received, so the request may or may not have been carried out. Check before you try again.")
-          : error,
-      });
+    } catch (cause) {
+      const error = isUnknown(cause) && request?.repeatable !== true ? new Error(NO_RESPONSE) : cause;
+      // The user may have closed the dialog, or its row may be gone.
+      if (isShown.current) setState({ isBusy: false, error });
+      else toast("failed", failureMessage(error));
     }
   };
   return (

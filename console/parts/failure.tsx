@@ -1,8 +1,8 @@
 /** Placeholders for missing content: errors, empty states and loading messages. */
 import type { ComponentChildren } from "preact";
 import { isQuorateError } from "../../core/errors.ts";
-import { NAMESPACE, STORE } from "../base.ts";
 import { hasPassword, signingIn, token, user } from "../state.ts";
+import { Command, addressed } from "./commands.tsx";
 import { OtherStores } from "./namespaces/other-stores.tsx";
 
 /** Messages for errors of requests, by reason. */
@@ -49,7 +49,7 @@ export function Nothing({ children }: { readonly children: ComponentChildren }) 
 
 interface EmptyProps {
   readonly children: ComponentChildren;
-  /** Command that creates something to show. */
+  /** Command that creates something to show. Names in it must have passed `shellWord`. */
   readonly example: string;
 }
 
@@ -59,7 +59,7 @@ export function Empty({ children, example }: EmptyProps) {
     <div class="nothing empty">
       <p>{children}</p>
       <p>
-        Try <code>{NAMESPACE === undefined ? example : example.replace(/^quorate /, `quorate --endpoints ${STORE} `)}</code>
+        Try <Command text={addressed(example)} />
       </p>
       <OtherStores />
     </div>

@@ -4,6 +4,7 @@ import { utf8Decode } from "../bytes/utf8.ts";
 import { DEDUP_PREFIX } from "../recipes/dedup.ts";
 import { nameOfSegment } from "../recipes/names.ts";
 import { keysUnder } from "../recipes/requests.ts";
+import { shellWord } from "../shell-word.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { isAppNamespace } from "../access/app-namespace.ts";
 import { mayRead } from "../access/authorised-member.ts";
@@ -159,6 +160,5 @@ function partOf({ prefix, bytes }: PrefixSize, command: Command): Part {
 
 /** Quotes a user's text for a shell. Text that could be read as an option, or would not survive being copied, becomes a placeholder. */
 function argumentOf(text: string, placeholder: string): string {
-  if (/^-|[`\p{C}\uFFFD]/u.test(text)) return placeholder;
-  return /^[\w%./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return /^-|[`\p{C}\uFFFD]/u.test(text) ? placeholder : shellWord(text);
 }

@@ -326,7 +326,7 @@ export const HTTP_DOORS: Readonly<Record<string, Door>> = {
 /** The console's write actions, each with the call above that it uses. */
 export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Sign in": "Auth.Authenticate",
-  "Write or delete a key, release a lock, remove an instance, delete dead messages": "KV.Txn",
+  "Write or delete a key, release a lock, remove an instance": "KV.Txn",
   "End a lease": "Lease.LeaseRevoke",
   "Withdraw an alarm": "Maintenance.Alarm",
   "Move the leadership": "Maintenance.MoveLeader",
@@ -352,6 +352,7 @@ export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Run all retries now": "POST /v1/queues/{name}/retries/run",
   "Run one retry now": "POST /v1/queues/{name}/retries/{id}/run",
   "Retry all dead messages": "POST /v1/queues/{name}/dead/redrive",
+  "Delete all dead messages": "DELETE /v1/queues/{name}/dead",
   "Bring keys back as they were": "POST /v1/undo",
   "Retry one dead message": "POST /v1/queues/{name}/dead/{id}/redrive",
   "Pause a push target": "POST /v1/queues/{name}/target/pause",

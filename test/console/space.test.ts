@@ -18,7 +18,7 @@ test.skipIf(chromiumProgram === undefined)("the overview and the incident page n
     await page.getByRole("link", { name, exact: true }).click();
     await page.getByRole("heading", { name, exact: true }).waitFor();
     const parts = page.getByRole("region", { name: "What takes the space: parts" });
-    expect(await parts.locator("code").textContent()).toBe(`quorate del --prefix '${prefix}'`);
+    expect(await parts.locator("code").textContent()).toBe(`quorate --endpoints ${server.url} del --prefix '${prefix}'`);
     expect(await parts.evaluate((table) => table.scrollWidth - table.clientWidth)).toBe(0);
     expect(await page.getByText("No problems with").count()).toBe(0);
   }

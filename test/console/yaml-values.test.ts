@@ -16,6 +16,14 @@ test("numbers keep their text when a value is edited as YAML", async () => {
   expect(await jsonOf("1.10: a")).toBe('{"1.10":"a"}');
 });
 
+test.each(["", "# nothing", '{"a": 4, "b": }', "{a:4}", "a:", "- 1\n-"])("a missing value in %j is refused", async (text) => {
+  await expect(jsonOf(text)).rejects.toThrow("a value is missing");
+});
+
+test("null and an empty string can be written", async () => {
+  expect(await jsonOf('a: null\nb: ~\nc: ""')).toBe('{"a":null,"b":null,"c":""}');
+});
+
 test.each(["1.10", "+4930123456", "0644", ".inf"])("the YAML number %s is refused with its line", async (number) => {
   await expect(jsonOf(`a: 1\nb: ${number}`)).rejects.toThrow("Line 2: this number would not keep its text");
 });

@@ -48,7 +48,10 @@ export function Alarms({ of: { alarms, members } }: AlarmsProps) {
               title={`Disarm ${alarm} on ${name}?`}
               label="Disarm"
               call={v3Write("maintenance/alarm", { action: "DEACTIVATE", memberID, alarm })}
-              done={`Disarmed ${alarm} on ${name}.`}
+              done={(reply) => {
+                if ((reply as { readonly alarms?: unknown }).alarms === undefined) throw new Error("The alarm had already ended.");
+                return `Disarmed ${alarm} on ${name}.`;
+              }}
             >
               {MEANINGS[alarm] ?? "The member resumes normal operation."}
             </Confirm>

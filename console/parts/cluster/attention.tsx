@@ -20,16 +20,17 @@ import { healthOf } from "../recipes/service-health.ts";
 import { Name } from "../name.tsx";
 import { hasNamespaces } from "../namespaces/namespaces.ts";
 import { StoreLink } from "../namespaces/store-link.tsx";
+import { Paged } from "../paged.tsx";
 import { NAMES_MAX } from "../recipes/names-of.ts";
-import { CONFIG, type Rollout, rolloutsNow, upToDate } from "../recipes/rollouts.ts";
+import { CONFIG, rolloutsNow, upToDate } from "../recipes/rollouts.ts";
 import { counted } from "../units.ts";
 import { type KeysAt, useKeys } from "../keys/use-keys.ts";
 
 /** Polling interval for rollouts, which need one request per name. */
 const PACE_MS = 5_000;
 const PREFIXES = ["/quorate/services/", "/quorate/locks/", "/quorate/rw/"];
-/** Problems shown. If there are more, they have a common cause, and a longer list would not help to find it. */
-const SHOWN_MAX = 50;
+/** Problems per page. */
+const ROWS = 50;
 
 /** Problems of services and locks. */
 function problemsOfKeys([services = [], locks = [], rw = []]: KeysAt["keys"]): readonly Problem[] {
@@ -50,9 +51,9 @@ const UNCHECKED_ROLLOUTS: Problem = {
   page: "config",
 };
 
-function rolloutsProblems(rollouts: readonly { readonly name: string; readonly rollout: Rollout }[]): readonly Problem[] {
+function rolloutsProblems({ rollouts = [], last }: Partial<Awaited<ReturnType<typeof rolloutsNow>>>): readonly Problem[] {
   return [
-    ...(rollouts.length < NAMES_MAX ? [] : [UNCHECKED_ROLLOUTS]),
+    ...(last === undefined ? [] : [UNCHECKED_ROLLOUTS]),
     ...rollouts.flatMap(({ name, rollout }): Problem[] => {
       const { current, all } = upToDate(rollout);
       const text = `${counted(all, "consumer")}: ${all - current} outdated`;
@@ -74,7 +75,7 @@ function useWork(): {
   useEffect(refreshReport, []);
   const ofKeys = useMemo(() => problemsOfKeys(keys.value?.keys ?? []), [keys.value]);
   return {
-    problems: [...reportProblems(report.value ?? {}, ofKeys), ...rolloutsProblems(rollouts.value?.rollouts ?? [])],
+    problems: [...reportProblems(report.value ?? {}, ofKeys), ...rolloutsProblems(rollouts.value ?? {})],
     report: report.value ?? {},
     isKnown: [keys, rollouts, report].every(({ value, error }) => value !== undefined && error === undefined),
     error: keys.error ?? rollouts.error ?? report.error,
@@ -127,13 +128,16 @@ export function Attention({ cluster }: { readonly cluster: ClusterState }) {
         </p>
       )}
       {all.length > 0 && (
-        <ul>
-          {all.slice(0, SHOWN_MAX).map((problem) => (
-            <Row key={`${problem.page} ${problem.tone} ${problem.name}`} {...problem} />
-          ))}
-        </ul>
+        <Paged items={all} what="problem" rows={ROWS}>
+          {(shown) => (
+            <ul>
+              {shown.map((problem) => (
+                <Row key={`${problem.page} ${problem.tone} ${problem.name}`} {...problem} />
+              ))}
+            </ul>
+          )}
+        </Paged>
       )}
-      {all.length > SHOWN_MAX && <Nothing>and {counted(all.length - SHOWN_MAX, "more", "more")}</Nothing>}
       <Space of={report.space} />
       {isKnown && NAMESPACE === undefined && hasNamespaces.value && report.namespaceFailures === undefined && (
         <Nothing>

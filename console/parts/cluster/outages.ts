@@ -4,7 +4,7 @@
  */
 import { withVerdict } from "../../../diagnosis/diagnosis.ts";
 import { type Incident, expiringAppLines, failingNamespaces, revokedAppLines } from "../../../diagnosis/incident.ts";
-import { STORE } from "../../base.ts";
+import { NAMESPACE_PATH } from "../../base.ts";
 import { counted } from "../units.ts";
 
 type Down = NonNullable<Incident["down"]>;
@@ -58,7 +58,7 @@ export function withOutages(report: Incident): Incident {
   const outages = outagesOf(report);
   if (outages.length === 0) return report;
   const text = new Intl.ListFormat("en").format(outages);
-  const next = [...report.next, `\`quorate doctor --endpoints ${STORE}\` names the cause of each outage.`];
+  const next = [...report.next, `\`quorate doctor --endpoints URL${NAMESPACE_PATH}\` names the cause of each outage.`];
   if (report.state !== "ok")
     return { ...report, state: "bad", summary: `${report.summary} Also, ${text}.`, works: `In the store: ${report.works}`, next };
   const times = splitDown(report).asked.first.flatMap(({ since }) => since ?? []);

@@ -4,6 +4,7 @@ import {
   type Incident,
   type IncidentJob,
   type IncidentLine,
+  callersText,
   causeText,
   expiringAppLines,
   failingJobsText,
@@ -64,8 +65,12 @@ function jobsProblems(report: Partial<Incident>): readonly Problem[] {
   return problems;
 }
 
-function unusableProblem({ service: name, since, ...state }: DownService): Problem {
-  const text = `${causeText(state)}${since === undefined ? "" : `. No usable instance since ${timeText(since)}`}`;
+function unusableProblem({ service: name, since, callers = [], ...state }: DownService): Problem {
+  const text = [
+    causeText(state),
+    ...(since === undefined ? [] : [`No usable instance since ${timeText(since)}`]),
+    ...(callers.length === 0 ? [] : [`Last asked by ${callersText(callers)}`]),
+  ].join(". ");
   return { tone: state.asked ? "bad" : "warn", name, text, page: "services", of: name };
 }
 

@@ -1,5 +1,6 @@
 /** What takes the space of each store that is nearly full, and how to free it. */
 import { type StoreSpace, spaceSummary } from "../../../diagnosis/space.ts";
+import { Commands } from "../commands.tsx";
 import { Name } from "../name.tsx";
 import { Table } from "../table.tsx";
 import { size } from "../units.ts";
@@ -20,7 +21,9 @@ export function Space({ of = [] }: { readonly of: readonly StoreSpace[] | undefi
                     <Name text={what} />
                   </td>
                   <td class="number">{size(bytes)}</td>
-                  <td class="long">{advice.split("`").map((text, at) => (at % 2 === 0 ? text : <code key={at}>{text}</code>))}</td>
+                  <td class="long">
+                    <Commands text={advice} />
+                  </td>
                 </tr>
               ))}
             </Table>

@@ -3,10 +3,11 @@ import { useState } from "preact/hooks";
 import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { send } from "../../api.ts";
+import { Link } from "../../router.tsx";
 import { By } from "../by.tsx";
+import { Excerpt } from "../excerpt.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { queryOf } from "../history/past.ts";
-import { Name } from "../name.tsx";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
@@ -15,7 +16,6 @@ import { nameIn } from "./namespace-values.ts";
 /** The most changes of keys that the API returns. */
 const HISTORY_MAX = 1_000;
 const ROWS_STEP = 10;
-const KEYS_SHOWN_MAX = 8;
 
 type History = ReplyOf<"GET /v1/history">;
 type Origin = Pick<ItemOf<History["changes"]>, "revision" | "time" | "by">;
@@ -36,8 +36,9 @@ interface ConfigChangesProps {
 export function ConfigChanges({ prefix, asOf, chosen, onChoose }: ConfigChangesProps) {
   const [rows, setRows] = useState(ROWS_STEP);
   const polled = usePoll((signal) => readVersions(prefix, signal), Infinity, prefix, asOf);
-  const { value: versions, error } = polled;
-  if (versions === undefined) return insteadOf(polled, "the recent changes");
+  const { value, error } = polled;
+  if (value === undefined) return insteadOf(polled, "the recent changes");
+  const { versions, hasMore } = value;
   return (
     <>
       {error !== undefined && <Failure error={error} />}
@@ -53,7 +54,11 @@ export function ConfigChanges({ prefix, asOf, chosen, onChoose }: ConfigChangesP
                 </label>
               </th>
               <td class="long">
-                {keys.length === 0 ? <span class="nothing">the state before these changes</span> : <Name text={summaryOf(keys)} />}
+                {keys.length === 0 ? (
+                  <span class="nothing">the state before these changes</span>
+                ) : (
+                  <Excerpt text={keys.toSorted().join(", ")} />
+                )}
               </td>
               <td>{time > 0 && <When ms={time} />}</td>
               <td>{keys.length > 0 && <By of={by} />}</td>
@@ -66,17 +71,21 @@ export function ConfigChanges({ prefix, asOf, chosen, onChoose }: ConfigChangesP
           Older changes
         </button>
       )}
+      {versions.length <= rows && hasMore && (
+        <Nothing>
+          Only the last {HISTORY_MAX.toLocaleString("en")} changes of values are listed. The <Link to="past/config">time machine</Link>{" "}
+          brings back earlier states.
+        </Nothing>
+      )}
     </>
   );
 }
 
-function summaryOf(keys: readonly string[]): string {
-  const listed = keys.toSorted().slice(0, KEYS_SHOWN_MAX).join(", ");
-  return keys.length > KEYS_SHOWN_MAX ? `${listed} and more` : listed;
-}
-
 /** Newest first. */
-async function readVersions(prefix: string, signal: AbortSignal): Promise<readonly Version[]> {
+async function readVersions(
+  prefix: string,
+  signal: AbortSignal,
+): Promise<{ readonly versions: readonly Version[]; readonly hasMore: boolean }> {
   const path = `/v1/history?${queryOf({ prefix: utf8Encode(prefix) })}&limit=${HISTORY_MAX}`;
   const { changes } = await send<History>({ method: "GET", path }, signal);
   const versions: Version[] = [];
@@ -88,5 +97,6 @@ async function readVersions(prefix: string, signal: AbortSignal): Promise<readon
   }
   // The change that led to this state may have been compacted, but the state can still be restored.
   const oldest = versions.at(-1);
-  return oldest === undefined ? [] : [...versions, { revision: oldest.revision - 1, time: 0, keys: [] }];
+  if (oldest !== undefined) versions.push({ revision: oldest.revision - 1, time: 0, keys: [] });
+  return { versions, hasMore: changes.length === HISTORY_MAX };
 }

@@ -143,6 +143,18 @@ interface EditorProps extends Pick<ValueLocation, "path"> {
   readonly onPublished: (revision: number) => void;
 }
 
+const TYPES: Readonly<Record<string, string>> = {
+  "{": "an object",
+  "[": "a list",
+  '"': "a string",
+  t: "a boolean",
+  f: "a boolean",
+  n: "null",
+};
+
+/** A slip in YAML, such as `retries:4`, is often a valid value of another type. */
+const typeOf = (json: string): string => TYPES[json.trimStart().charAt(0)] ?? "a number";
+
 function Editor({ path, name, base, now, text, onText, onClose, onPublished }: EditorProps) {
   const [read, setRead] = useState<{ readonly of: EditedText; readonly json: string; readonly error?: unknown }>({ of: "", json: "" });
   useEffect(() => {
@@ -161,10 +173,16 @@ function Editor({ path, name, base, now, text, onText, onClose, onPublished }: E
   }, [text]);
   const next = useMemo(() => (read.json === "" ? now : spacedJson(read.json)), [read.json, now]);
   const isRead = read.of === text && read.error === undefined;
+  const changesType = now !== "" && typeOf(next) !== typeOf(now);
   return (
     <>
       <CodeField label="New value (JSON or YAML)" text={text} onText={onText} />
-      {read.error !== undefined && (text.length > LONG || String(text).trim() !== "") && <Failure error={read.error} />}
+      {read.error !== undefined && (now !== "" || read.of.length > 0) && <Failure error={read.error} />}
+      {changesType && (
+        <p class="notice" role="alert">
+          This replaces {typeOf(now)} with {typeOf(next)}, which consumers may not expect.
+        </p>
+      )}
       {next !== now && <Changes title="Changes" before={now} after={next} />}
       <div class="bar">
         <Action

@@ -6,12 +6,14 @@ import { readOnly } from "../../state.ts";
 import { CopyCurl } from "../action.tsx";
 import { Dialog } from "../dialog.tsx";
 import { Failure, failureMessage } from "../failure.tsx";
-import { inText } from "../name.tsx";
+import { Name, inText } from "../name.tsx";
+import { Paged } from "../paged.tsx";
 import { toast } from "../toasts.tsx";
 import { counted } from "../units.ts";
-import { forgetExpired } from "./service-history.ts";
+import { healthOf } from "./service-health.ts";
+import { forgetExpired, readServiceRecords } from "./service-history.ts";
 
-/** Services that a sentence names. */
+/** Services that a sentence or a page of the list names. */
 const NAMED_MAX = 10;
 
 function namesText(names: readonly string[]): string {
@@ -51,17 +53,32 @@ function Question({ names, isStillExpired, onClose }: QuestionProps) {
   const [state, setState] = useState<{ readonly isBusy: boolean; readonly error?: Error }>({ isBusy: false });
   const run = async (): Promise<void> => {
     setState({ isBusy: true });
-    const { removed, failed, error } = await removeEach(names, isStillExpired);
-    if (removed > 0 || failed.length === 0) toast("done", `Removed ${counted(removed, "expired service")}.`);
-    if (failed.length === 0) onClose();
-    else setState({ isBusy: false, error: new Error(`Could not remove ${namesText(failed)}: ${failureMessage(error)}`) });
+    const { removed, kept, failed, error } = await removeEach(names, isStillExpired);
+    if (removed > 0) toast("done", `Removed ${counted(removed, "expired service")}.`);
+    const problems = [
+      ...(kept.length === 0 ? [] : [`Skipped ${namesText(kept)}: in use again, or already removed.`]),
+      ...(failed.length === 0 ? [] : [`Could not remove ${namesText(failed)}: ${failureMessage(error)}`]),
+    ];
+    if (problems.length === 0) onClose();
+    else setState({ isBusy: false, error: new Error(problems.join(" ")) });
   };
   return (
     <Dialog title={`Remove ${counted(names.length, "expired service")}?`} onClose={onClose}>
       <p>
-        This removes the expired instances of {namesText(names)}, and ends their warnings. Services stay if they are required or asked for,
-        or if they have an instance or have lost one within five minutes.
+        This removes the expired instances of these services, and ends their warnings. Services stay if they are required or asked for, or
+        if they have an instance or have lost one within five minutes.
       </p>
+      <Paged items={names} what="service" rows={NAMED_MAX}>
+        {(shown) => (
+          <ul class="mono names">
+            {shown.map((name) => (
+              <li key={name}>
+                <Name text={name} />
+              </li>
+            ))}
+          </ul>
+        )}
+      </Paged>
       {state.error !== undefined && <Failure error={state.error} />}
       <div class="bar">
         <button class="danger" aria-disabled={state.isBusy} onClick={() => void (state.isBusy || run())}>
@@ -77,26 +94,35 @@ function Question({ names, isStillExpired, onClose }: QuestionProps) {
 }
 
 interface Removal {
-  readonly removed: number;
-  readonly failed: readonly string[];
+  removed: number;
+  /** Those that can no longer be removed. */
+  readonly kept: string[];
+  readonly failed: string[];
   /** The last one. */
-  readonly error?: unknown;
+  error?: unknown;
+}
+
+/** The page polls the records, so it may not yet know of a caller or a requirement. */
+async function readDismissible(): Promise<ReadonlySet<string>> {
+  return new Set(healthOf([], await readServiceRecords()).flatMap(({ name, isDismissible }) => (isDismissible ? name : [])));
 }
 
 async function removeEach(names: readonly string[], isStillExpired: (name: string) => boolean): Promise<Removal> {
-  const failed: string[] = [];
-  let [removed, refusal] = [0, undefined as unknown];
+  const result: Removal = { removed: 0, kept: [], failed: [] };
+  let dismissible: ReadonlySet<string> | undefined;
   for (const [at, name] of names.entries()) {
-    if (!isStillExpired(name)) continue;
     try {
-      await send(forgetExpired(name));
-      removed++;
+      dismissible ??= await readDismissible();
+      if (dismissible.has(name) && isStillExpired(name)) {
+        await send(forgetExpired(name));
+        result.removed++;
+      } else result.kept.push(name);
     } catch (error) {
       // Permissions differ between services. Any other error would be repeated for each.
-      if (!isReason(error, "permissionDenied")) return { removed, failed: [...failed, ...names.slice(at)], error };
-      failed.push(name);
-      refusal = error;
+      if (!isReason(error, "permissionDenied")) return { ...result, failed: [...result.failed, ...names.slice(at)], error };
+      result.failed.push(name);
+      result.error = error;
     }
   }
-  return { removed, failed, error: refusal };
+  return result;
 }

@@ -1,8 +1,7 @@
 /** What has failed in a queue, grouped by error, with the buttons to retry and to purge. */
-import { STATE, queueKey } from "../../../core/recipes/queues/queue-keys.ts";
-import { type ApiCall, v3Write } from "../../api.ts";
-import { rangeUnder } from "../../key-value.ts";
+import { type ApiCall, send } from "../../api.ts";
 import { Confirm } from "../action.tsx";
+import { Excerpt } from "../excerpt.tsx";
 import { Nothing } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { Paged } from "../paged.tsx";
@@ -10,8 +9,8 @@ import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
 import { When } from "../when.tsx";
 import type { FailedMessage, FailureBatch, FailureCursor, FailureGroup } from "./failures.ts";
-import { bodyText, idText } from "./messages.ts";
-import type { QueueState } from "./queue-states.ts";
+import { bodyText } from "./messages.ts";
+import { type QueueState, getQueue } from "./queue-states.ts";
 
 /** Errors per page, and messages per page of an error. Few, so that one error does not push the others off the screen. */
 const ROWS = 5;
@@ -34,12 +33,33 @@ interface FailedMessagesProps extends TotalsProps {
   readonly onMove: (cursors: readonly FailureCursor[]) => void;
 }
 
-function retryCall(queue: string, kind: "dead" | "retrying", id?: string): ApiCall {
+/** The requests for all messages take the number that the dialog has shown. */
+function callsFor(queue: string) {
   const path = `/v1/queues/${encodeURIComponent(queue)}`;
+  /** Retries become due all the time, so fewer of them are no reason to stop. */
+  const unlessMore = async (shown: number): Promise<string | undefined> => {
+    const { count } = await send<Counted>(getQueue(`${encodeURIComponent(queue)}/retries/count`));
+    return count > shown ? `the number of retries is now ${count} instead of ${shown}` : undefined;
+  };
   // The access test finds the console's requests by these literals.
-  if (kind === "dead")
-    return id ? { method: "POST", path: `${path}/dead/${id}/redrive` } : { method: "POST", path: `${path}/dead/redrive` };
-  return id ? { method: "POST", path: `${path}/retries/${id}/run` } : { method: "POST", path: `${path}/retries/run` };
+  return {
+    retryOne: (id: string, isDead: boolean): ApiCall =>
+      isDead ? { method: "POST", path: `${path}/dead/${id}/redrive` } : { method: "POST", path: `${path}/retries/${id}/run` },
+    runRetries: (count: number): ApiCall => ({ method: "POST", path: `${path}/retries/run`, unless: () => unlessMore(count) }),
+    retryDead: (count: number): ApiCall => ({ method: "POST", path: `${path}/dead/redrive?count=${count}` }),
+    purgeDead: (count: number): ApiCall => ({ method: "DELETE", path: `${path}/dead?count=${count}` }),
+  };
+}
+
+interface Counted {
+  readonly count: number;
+}
+
+/** The messages that a request has affected. @throws Error if there are none */
+function countIn(reply: unknown): string {
+  const { count } = reply as Counted;
+  if (count === 0) throw new Error("Nothing was changed, because no such message is left.");
+  return counted(count, "message");
 }
 
 /** Shows one batch of the failures. The buttons above it apply to all. */
@@ -73,6 +93,7 @@ export function FailedMessages({ batch: { groups, next }, cursors, onMove, ...to
 }
 
 function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
+  const calls = callsFor(queue);
   return (
     <div class="bar">
       {retrying > 0 && (
@@ -81,8 +102,8 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
           title={`Run the retries of ${inText(queue)} now?`}
           label="Retry now"
           danger={false}
-          call={retryCall(queue, "retrying")}
-          done="The retries are due now."
+          call={calls.runRetries(retrying)}
+          done={(reply) => `Ended the wait of ${countIn(reply)}.`}
           onDone={onDone}
         >
           This ends the wait of all that are retrying, currently {counted(retrying, "message")}. Messages that were delayed on purpose stay
@@ -96,18 +117,18 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
             title={`Retry the dead letters of ${inText(queue)}?`}
             label="Retry now"
             danger={false}
-            call={retryCall(queue, "dead")}
-            done="Returned the dead letters to the queue."
+            call={calls.retryDead(state.dead)}
+            done={(reply) => `Returned ${countIn(reply)} to the queue.`}
             onDone={onDone}
           >
-            All dead letters, currently {counted(state.dead, "message")}, return to the queue as if they had never been delivered.
+            This returns {counted(state.dead, "message")} to the queue, to start again from the first attempt.
           </Confirm>
           <Confirm
             trigger="Purge dead letters …"
             title={`Purge the dead letters of ${inText(queue)}?`}
             label="Purge"
-            call={purge(queue, state)}
-            done="Purged the dead letters."
+            call={calls.purgeDead(state.dead)}
+            done={(reply) => `Purged ${countIn(reply)}.`}
             onDone={onDone}
           >
             This deletes {counted(state.dead, "message")} and cannot be undone.
@@ -116,13 +137,6 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
       )}
     </div>
   );
-}
-
-/** Deletes the dead letters, unless they have changed since they were counted. */
-function purge(name: string, { revision }: QueueState): ApiCall {
-  const dead = rangeUnder(queueKey(name, STATE.dead));
-  const compare = [{ ...dead, target: "MOD", result: "LESS", mod_revision: String(revision + 1) }];
-  return { ...v3Write("kv/txn", { compare, success: [{ request_delete_range: dead }] }), conditional: true };
 }
 
 function Group({ group: { error, messages }, ...rest }: QueueProps & { readonly group: FailureGroup }) {
@@ -143,7 +157,7 @@ function Group({ group: { error, messages }, ...rest }: QueueProps & { readonly 
       <Paged items={messages} what="message" rows={ROWS}>
         {(page) => (
           <Table
-            label={`Messages that failed like ${idText(messages[0]!.id)}`}
+            label={`Messages that failed like ${messages[0]!.id}`}
             columns={["ID", { number: "Deliveries" }, "Body", "Next attempt", { hidden: "Actions" }]}
           >
             {page.map((message) => (
@@ -160,20 +174,20 @@ function Row({ message: { id, deliveries, body, dueAtMs, isDead }, queue, onDone
   return (
     <tr data-message={isDead ? "Dead" : "Retrying"}>
       <th scope="row" class="mono">
-        {idText(id)}
+        {id}
       </th>
       <td class="number">{deliveries}</td>
       <td class="mono long">
-        <Name text={bodyText(body)} />
+        <Excerpt text={bodyText(body)} />
       </td>
       <td>{dueAtMs === undefined ? "never (dead)" : <When ms={dueAtMs} />}</td>
       <td class="does">
         <Confirm
           trigger="Retry now …"
-          title={`Retry message ${idText(id)} now?`}
+          title={`Retry message ${id} now?`}
           label="Retry now"
           danger={false}
-          call={retryCall(queue, isDead ? "dead" : "retrying", id)}
+          call={callsFor(queue).retryOne(id, isDead)}
           done="Returned the message to the queue."
           onDone={onDone}
         >

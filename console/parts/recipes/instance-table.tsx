@@ -5,10 +5,10 @@ import { LABEL_TITLES } from "../../../core/recipes/registry/instance-labels.ts"
 import { LEFT } from "../../../core/recipes/registry/registry.ts";
 import { STATUSES, type ServiceStatus } from "../../../core/recipes/registry/services.ts";
 import { objectIn } from "../../../core/recipes/stored.ts";
-import { writeIfUnchanged } from "../../api.ts";
 import { base64Of, keySegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { Confirm } from "../action.tsx";
+import { Excerpt } from "../excerpt.tsx";
 import { Nothing } from "../failure.tsx";
 import { Filter, FilterButton } from "../filter.tsx";
 import { LeaseCountdown } from "../keys/lease-countdown.tsx";
@@ -18,11 +18,12 @@ import { Paged } from "../paged.tsx";
 import { type Column, Table } from "../table.tsx";
 import { counted } from "../units.ts";
 import { When } from "../when.tsx";
-import { type Instance, mentions } from "./instances.ts";
+import { type Instance, instanceIn, mentions } from "./instances.ts";
 import { LabelCells } from "./label-cells.tsx";
 import { EndMaintenance, StartMaintenance } from "./maintenance.tsx";
 import { sharesOf } from "./service-health.ts";
 import { type PastFailure, useFailures } from "./service-history.ts";
+import { writeIfSame } from "./write-if-same.ts";
 
 const TONES: Readonly<Record<ServiceStatus, string>> = { passing: "good", warning: "warn", critical: "bad", draining: "" };
 /** Failing instances come first. */
@@ -104,7 +105,7 @@ function Row({ instance, share, failed }: RowProps) {
       <LabelCells of={instance} />
       <td class="number">{PERCENT.format(share)}</td>
       <td>
-        {reason !== undefined && <Name text={reason} />}
+        {reason !== undefined && <Excerpt text={reason} />}
         {failed !== undefined && failed.failure === reason && (
           <small>
             <When ms={failed.time} />
@@ -128,6 +129,11 @@ function leaveMarker({ key, value, lease }: StoredKey): object[] {
   return [{ request_put: { key: base64Of(markerKey), value: base64Of(ascii(key.slice(idAt))), lease } }];
 }
 
+function stateText(stored: StoredKey): string {
+  const [instance] = instanceIn(stored);
+  return instance === undefined ? "not an instance" : `${instance.status} at ${inText(instance.address)}`;
+}
+
 /** Deletes only this instance, as it was shown. Its lease may have other keys. */
 function Remove({ instance: { stored, service, id } }: { readonly instance: Instance }) {
   const [key, name] = [base64Of(stored.key), `${inText(service)}/${inText(id)}`];
@@ -136,7 +142,7 @@ function Remove({ instance: { stored, service, id } }: { readonly instance: Inst
       trigger="Remove …"
       title={`Remove ${name}?`}
       label="Remove"
-      call={writeIfUnchanged(key, stored.revision, ...leaveMarker(stored), { request_delete_range: { key } })}
+      call={writeIfSame(stored, stateText, ...leaveMarker(stored), { request_delete_range: { key } })}
       done={`Removed ${name}.`}
     >
       Clients no longer find this instance. If its process is still running, it registers again. To take a running instance out of traffic,

@@ -1,10 +1,14 @@
 /** The instances that a service had last, as far as the history reaches. */
+import { nameSegment } from "../../key-value.ts";
+import { Link } from "../../router.tsx";
+import { Nothing } from "../failure.tsx";
 import { Name } from "../name.tsx";
+import { Paged } from "../paged.tsx";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
 import { useServiceEvents } from "./service-history.ts";
 
-const SHOWN_MAX = 10;
+const ROWS = 10;
 
 interface LastInstancesProps {
   /** A service without a registered instance. */
@@ -24,21 +28,28 @@ export function LastInstances({ name, expired }: LastInstancesProps) {
   return (
     <>
       <h2>Last instances</h2>
-      <Table label="Last instances" columns={["Gone", "Instance", "How"]}>
-        {lastEvents.slice(0, SHOWN_MAX).map(({ instance = "", time, failure }) => (
-          <tr key={instance} data-gone={instance}>
-            <td>
-              <When ms={time} />
-            </td>
-            <th scope="row" class="mono">
-              <Name text={instance} />
-            </th>
-            <td>
-              <Name text={failure ?? "deregistered"} />
-            </td>
-          </tr>
-        ))}
-      </Table>
+      <Paged items={lastEvents} what="instance" rows={ROWS}>
+        {(shown) => (
+          <Table label="Last instances" columns={["Gone", "Instance", "How"]}>
+            {shown.map(({ instance = "", time, failure }) => (
+              <tr key={instance} data-gone={instance}>
+                <td>
+                  <When ms={time} />
+                </td>
+                <th scope="row" class="mono">
+                  <Name text={instance} />
+                </th>
+                <td>
+                  <Name text={failure ?? "deregistered"} />
+                </td>
+              </tr>
+            ))}
+          </Table>
+        )}
+      </Paged>
+      <Nothing>
+        Earlier events are in the <Link to={`timeline/${nameSegment(name)}?kind=service`}>timeline</Link>.
+      </Nothing>
     </>
   );
 }

@@ -5,27 +5,39 @@ import { v3Read, send } from "../../api.ts";
 import { type RangeMessage, base64Of, bytesOf } from "../../key-value.ts";
 import { readableUnder } from "../keys/readable-ranges.ts";
 
-/** Maximum number of names read. */
+/** Names in a part. */
 export const NAMES_MAX = 50;
 
 /** @param kind segment after `/quorate/` */
 export const namesOf = async (kind: string, signal: AbortSignal): Promise<readonly string[]> => (await namesAt(kind, signal)).names;
 
-/** Like `namesOf`, with the revision at which the first name was read. */
-export async function namesAt(kind: string, signal: AbortSignal): Promise<{ readonly names: readonly string[]; readonly asOf: number }> {
+/** A part of the names. */
+export interface Names {
+  readonly names: readonly string[];
+  /** The revision at which the first name was read. */
+  readonly asOf: number;
+  /** Pass it as `after` for the next part; undefined for the last part. */
+  readonly last: string | undefined;
+}
+
+/** Like `namesOf`, for any part of the names. */
+export async function namesAt(kind: string, signal: AbortSignal, after = ""): Promise<Names> {
   const names: string[] = [];
-  let asOf = 0;
+  let [asOf, last] = [0, after];
   const prefix = kindPrefix(kind);
+  let from = after === "" ? prefix : prefixEnd((prefix + after + "/") as Bytes);
   for (const { key: first, end } of await readableUnder(prefix)) {
-    for (let key = first; names.length < NAMES_MAX && key < end;) {
+    // Several readable ranges can belong to one name.
+    for (let key = first > from ? first : from; key < end; key = from) {
       const request = { key: base64Of(key), range_end: base64Of(end), limit: 1, keys_only: true };
       const { header, kvs } = await send<RangeMessage>(v3Read("kv/range", request), signal);
       asOf ||= Number(header.revision);
       if (kvs?.[0] === undefined) break;
-      const [, , , segment = ""] = bytesOf(kvs[0].key).split("/");
-      if (!names.includes(nameOfSegment(segment))) names.push(nameOfSegment(segment)); // several readable ranges can belong to one name
-      key = prefixEnd((prefix + segment + "/") as Bytes);
+      if (names.length === NAMES_MAX) return { names, asOf, last };
+      last = bytesOf(kvs[0].key).split("/")[3] ?? "";
+      names.push(nameOfSegment(last));
+      from = prefixEnd((prefix + last + "/") as Bytes);
     }
   }
-  return { names, asOf };
+  return { names, asOf, last: undefined };
 }

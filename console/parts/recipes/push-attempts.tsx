@@ -1,6 +1,6 @@
 /** The recent attempts of a push target. The server includes the text of a response only for those who manage the queue. */
 import type { TargetAttempt } from "../../../client/client.ts";
-import { Name } from "../name.tsx";
+import { Excerpt } from "../excerpt.tsx";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
 
@@ -16,7 +16,7 @@ export function PushAttempts({ attempts }: { readonly attempts: readonly TargetA
             <th scope="row">
               <When ms={at} />
             </th>
-            <td>{id.replace(/^0+/, "")}</td>
+            <td class="mono">{id}</td>
             <td class="number">{deliveries}</td>
             <td class="number">{durationMs.toLocaleString("en")} ms</td>
             <td>
@@ -27,10 +27,10 @@ export function PushAttempts({ attempts }: { readonly attempts: readonly TargetA
               )}
             </td>
             <td class="long">
-              <Name text={error ?? `HTTP ${status}`} />
+              <Excerpt text={error ?? `HTTP ${status}`} />
               {response && (
                 <small class="mono">
-                  <Name text={response} />
+                  <Excerpt text={response} />
                 </small>
               )}
             </td>

@@ -1,6 +1,7 @@
 /** The push target of a queue: where its messages go, whether that works, and the buttons to pause and resume. It never reads the secret. */
 import type { TargetState } from "../../../client/client.ts";
-import { Action, Confirm } from "../action.tsx";
+import { send } from "../../api.ts";
+import { Action, Confirm, unlessChanged } from "../action.tsx";
 import { Name, inText } from "../name.tsx";
 import { counted, duration } from "../units.ts";
 import { When } from "../when.tsx";
@@ -18,6 +19,7 @@ interface PushTargetProps {
 export function PushTarget({ queue, target, onDone }: PushTargetProps) {
   const { paused, problem, lastError, failingSince } = target;
   const path = `/v1/queues/${encodeURIComponent(queue)}/target`;
+  const unless = unlessChanged(target, () => send<TargetState>({ method: "GET", path }), stateText);
   return (
     <section aria-label="Push target">
       <h2>Push target</h2>
@@ -39,14 +41,14 @@ export function PushTarget({ queue, target, onDone }: PushTargetProps) {
       </dl>
       <div class="bar">
         {paused ? (
-          <Action label="Resume" call={{ method: "POST", path: `${path}/resume` }} done="Resumed the deliveries." onDone={onDone} />
+          <Action label="Resume" call={{ method: "POST", path: `${path}/resume`, unless }} done="Resumed the deliveries." onDone={onDone} />
         ) : (
           <Confirm
             trigger="Pause …"
             title={`Pause the deliveries of ${inText(queue)}?`}
             label="Pause"
             danger={false}
-            call={{ method: "POST", path: `${path}/pause` }}
+            call={{ method: "POST", path: `${path}/pause`, unless }}
             done="Paused the deliveries."
             onDone={onDone}
           >
@@ -56,6 +58,10 @@ export function PushTarget({ queue, target, onDone }: PushTargetProps) {
       </div>
     </section>
   );
+}
+
+function stateText({ paused, url, service, binding, path = "" }: TargetState): string {
+  return `${paused ? "paused" : "active"} with the destination ${inText(url ?? `${service ?? binding} ${path}`.trim())}`;
 }
 
 /** A URL is not a link: it expects signed POST requests, and its author chose it. */
@@ -86,7 +92,7 @@ function Destination({ target: { url, service, binding, path } }: { readonly tar
 function Failed({ lastError: { at, error, id } }: { readonly lastError: LastError }) {
   return (
     <>
-      <When ms={at} />, message {id.replace(/^0+/, "")}: <Name text={error} />
+      <When ms={at} />, message {id}: <Name text={error} />
     </>
   );
 }

@@ -2,18 +2,21 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { TargetAttempt, TargetState } from "../../../client/client.ts";
-import { queueKey } from "../../../core/recipes/queues/queue-keys.ts";
+import type { Bytes } from "../../../core/bytes/bytes.ts";
+import { STATE, queueKey } from "../../../core/recipes/queues/queue-keys.ts";
 import { send } from "../../api.ts";
+import { keySegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { AsCurl } from "../action.tsx";
+import { Excerpt } from "../excerpt.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { useLive } from "../keys/changes.ts";
 import { Name } from "../name.tsx";
 import { Table } from "../table.tsx";
-import { duration } from "../units.ts";
+import { counted, duration } from "../units.ts";
 import { FailedMessages } from "./failed-messages.tsx";
 import { type FailureCursor, readFailures } from "./failures.ts";
-import { type Message, bodyText, idText } from "./messages.ts";
+import { type Message, bodyText } from "./messages.ts";
 import { PushAttempts } from "./push-attempts.tsx";
 import { PushTarget } from "./push-target.tsx";
 import { type QueueState, countRetries, getQueue as get, unlessUnknown } from "./queue-states.ts";
@@ -91,12 +94,24 @@ export function QueueDetails({ name, list, children }: QueueDetailsProps) {
       {attempts.length > 0 && <PushAttempts attempts={attempts} />}
       <h2>Next messages</h2>
       {messages.length === 0 ? <Nothing>There are no visible messages.</Nothing> : <Messages of="Next" messages={messages} />}
+      <Others shown={messages.length} count={state.visible} prefix={queueKey(name, STATE.visible)} />
       <div class="bar">
         <AsCurl call={get(`${encodeURIComponent(name)}/messages?limit=${PEEKED}`)} />
       </div>
       <h2>Messages in flight</h2>
       {flying.length === 0 ? <Nothing>No consumer has a message now.</Nothing> : <Messages of="In flight" messages={flying} />}
+      <Others shown={flying.length} count={state.inFlight} prefix={queueKey(name, STATE.inFlight)} />
     </>
+  );
+}
+
+/** Only dead letters and retries can be read page by page. The others are all in the keys of the queue. */
+function Others({ shown, count, prefix }: { readonly shown: number; readonly count: number; readonly prefix: Bytes }) {
+  if (shown === 0 || count <= shown) return null;
+  return (
+    <Nothing>
+      These are the first {shown} of {counted(count, "message")}. <Link to={`keys/tree/${keySegment(prefix)}`}>Show all as keys</Link>
+    </Nothing>
   );
 }
 
@@ -128,12 +143,12 @@ function Messages({ of, messages }: { readonly of: "Next" | "In flight"; readonl
       {messages.map(({ id, body, deliveries, priority, consumer = "", until = 0 }) => (
         <tr key={id} data-message={of}>
           <th scope="row" class="mono">
-            {idText(id)}
+            {id}
           </th>
           <td class="number">{priority}</td>
           <td class="number">{deliveries}</td>
           <td class="mono long">
-            <Name text={bodyText(body)} />
+            <Excerpt text={bodyText(body)} />
           </td>
           {of === "In flight" && (
             <>

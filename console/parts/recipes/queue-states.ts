@@ -2,7 +2,7 @@
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { type ApiCall, send } from "../../api.ts";
-import { namesAt } from "./names-of.ts";
+import { type Names, namesAt } from "./names-of.ts";
 
 export type QueueState = ReplyOf<"GET /v1/queues/{name}">;
 
@@ -15,15 +15,18 @@ export interface QueueNow {
   readonly state: QueueState | undefined;
 }
 
-export async function queueStates(signal: AbortSignal): Promise<{ readonly queues: readonly QueueNow[]; readonly asOf: number }> {
-  const { names, asOf } = await namesAt("queues", signal);
+export async function queueStates(
+  signal: AbortSignal,
+  after: string,
+): Promise<Omit<Names, "names"> & { readonly queues: readonly QueueNow[] }> {
+  const { names, ...part } = await namesAt("queues", signal, after);
   const queues = await Promise.all(
     names.map(async (name) => {
       const request = send<QueueState>(getQueue(encodeURIComponent(name)), signal);
       return { name, state: await request.catch(unlessUnknown) };
     }),
   );
-  return { queues, asOf };
+  return { queues, ...part };
 }
 
 /** Number of the delayed messages that wait for a retry. @returns undefined as `unlessUnknown` does */

@@ -13,13 +13,13 @@ export const CONFIG = utf8Encode("/quorate/config");
 /** @param path after `/v1/config/` */
 export const getConfig = (path: string): ApiCall => ({ method: "GET", path: `/v1/config/${path}` });
 
-export async function rolloutsNow(signal: AbortSignal) {
-  const { names, asOf } = await namesAt("config", signal);
+export async function rolloutsNow(signal: AbortSignal, after = "") {
+  const { names, ...part } = await namesAt("config", signal, after);
   const found = names.map(async (name) => {
     const rollout = await send<Rollout>(getConfig(`${encodeURIComponent(name)}/rollout`), signal).catch(unlessUnknown);
     return rollout === undefined ? [] : [{ name, rollout }];
   });
-  return { rollouts: (await Promise.all(found)).flat(), asOf };
+  return { rollouts: (await Promise.all(found)).flat(), ...part };
 }
 
 /** Number of consumers, and how many of them use the newest revision. */

@@ -1,8 +1,10 @@
 /** Schedules with their next and last runs, and the buttons to pause, resume and run them. */
 import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
+import { send } from "../../api.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
-import { Confirm } from "../action.tsx";
+import { Confirm, unlessChanged } from "../action.tsx";
+import { Excerpt } from "../excerpt.tsx";
 import { Name, inText } from "../name.tsx";
 import { Table } from "../table.tsx";
 import { duration } from "../units.ts";
@@ -57,9 +59,12 @@ export function PastRun({ at, outcome }: { readonly at: number; readonly outcome
   );
 }
 
+const stateText = ({ paused, queue }: Schedule): string => `${paused ? "paused" : "active"} with the queue ${inText(queue)}`;
+
 function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDone: () => void }) {
   const { name, queue, next, problem, paused } = schedule;
   const path = `/v1/schedules/${encodeURIComponent(name)}`;
+  const unless = unlessChanged(schedule, () => send<Schedule>({ method: "GET", path }), stateText);
   return (
     <tr data-schedule={name}>
       <th scope="row">
@@ -81,7 +86,7 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         {!paused && problem === null && <span class="tag good">active</span>}
         {problem !== null && (
           <small>
-            <Name text={problem} />
+            <Excerpt text={problem} />
           </small>
         )}
       </td>
@@ -99,7 +104,7 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
             title={`Resume ${inText(name)}?`}
             label="Resume"
             danger={false}
-            call={{ method: "POST", path: `${path}/resume` }}
+            call={{ method: "POST", path: `${path}/resume`, unless }}
             done={`Resumed ${name}.`}
             onDone={onDone}
           >
@@ -112,7 +117,7 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
             title={`Pause ${inText(name)}?`}
             label="Pause"
             danger={false}
-            call={{ method: "POST", path: `${path}/pause` }}
+            call={{ method: "POST", path: `${path}/pause`, unless }}
             done={`Paused ${name}.`}
             onDone={onDone}
           >
@@ -125,7 +130,7 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
           title={`Run ${inText(name)} now?`}
           label="Run now"
           danger={false}
-          call={{ method: "POST", path: `${path}/run` }}
+          call={{ method: "POST", path: `${path}/run`, unless }}
           done={`Sent the message of ${name}.`}
           onDone={onDone}
         >

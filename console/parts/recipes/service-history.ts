@@ -22,9 +22,12 @@ export interface PastFailure {
  * @param changes when it changes, they are read again at once
  */
 export function useServiceRecords(changes: number): Polled<ServiceRecords> {
-  const read = (signal: AbortSignal): Promise<ServiceRecords> => send({ method: "GET", path: "/v1/expired-services" }, signal);
-  return usePoll(read, RECORDS_EVERY_MS, "", changes);
+  return usePoll(readServiceRecords, RECORDS_EVERY_MS, "", changes);
 }
+
+/** @throws QuorateError */
+export const readServiceRecords = (signal?: AbortSignal): Promise<ServiceRecords> =>
+  send({ method: "GET", path: "/v1/expired-services" }, signal);
 
 /** The request that removes the expired instances of a service. */
 export function forgetExpired(name: string): ApiCall {

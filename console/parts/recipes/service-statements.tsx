@@ -1,14 +1,33 @@
 /** The operator's two statements about a service: that it must be up, or that it is retired. Both need the grant of maintenance. */
 import { useState } from "preact/hooks";
 import type { ApiCall } from "../../api.ts";
-import { Action, Confirm } from "../action.tsx";
+import { Action, Confirm, unlessChanged } from "../action.tsx";
 import { Field, Form } from "../form.tsx";
 import { inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import type { ServiceHealth } from "./service-health.ts";
+import { readServiceRecords } from "./service-history.ts";
 
 function statementCall(method: "PUT" | "DELETE", statement: "required-services" | "retired-services", name: string, query = ""): ApiCall {
   return { method, path: `/v1/${statement}/${encodeURIComponent(name)}${query}`, repeatable: true };
+}
+
+async function readMinimum(name: string): Promise<number | undefined> {
+  return (await readServiceRecords()).required.find(({ service }) => service === name)?.min;
+}
+
+async function whyNotNew(name: string): Promise<string | undefined> {
+  const min = await readMinimum(name);
+  return min === undefined ? undefined : `it is already required with a minimum of ${min}, which you can change on its page`;
+}
+
+/** @param min the minimum that the user has seen; undefined if the service was not required */
+function unlessOtherMinimum(name: string, min: number | undefined): NonNullable<ApiCall["unless"]> {
+  return unlessChanged(
+    min,
+    () => readMinimum(name),
+    (one) => (one === undefined ? "not required" : `required with a minimum of ${one}`),
+  );
 }
 
 interface StatementsProps {
@@ -32,7 +51,7 @@ export function ServiceStatements({ name, health, onDone }: StatementsProps) {
           trigger="Stop requiring …"
           title={`Stop requiring ${shownName}?`}
           label="Stop requiring"
-          call={statementCall("DELETE", "required-services", name)}
+          call={{ ...statementCall("DELETE", "required-services", name), unless: unlessOtherMinimum(name, min) }}
           done={`${shownName} is no longer required.`}
           onDone={onDone}
         >
@@ -79,9 +98,11 @@ interface RequireFormProps {
 function RequireForm({ onClose, onDone, ...given }: RequireFormProps) {
   const [typedName, setName] = useState("");
   const [typedMin, setMin] = useState(String(given.min ?? 1));
+  const [shownMin] = useState(given.min);
   const name = given.name ?? typedName.trim();
   const min = typedMin.trim();
   const isMinValid = /^[1-9]\d*$/.test(min);
+  const unless = given.name === undefined ? () => whyNotNew(name) : unlessOtherMinimum(name, shownMin);
   return (
     <Form>
       <p>A required service is down when it has had no usable instance for 20 seconds, even if nobody asks for it.</p>
@@ -96,7 +117,7 @@ function RequireForm({ onClose, onDone, ...given }: RequireFormProps) {
       <div class="bar">
         <Action
           label="Require"
-          call={statementCall("PUT", "required-services", name, `?min=${min}`)}
+          call={{ ...statementCall("PUT", "required-services", name, `?min=${min}`), unless }}
           done={`${inText(name)} is required.`}
           disabled={name === "" || !isMinValid}
           onDone={() => {

@@ -1,7 +1,11 @@
 /** Converts the values of a configuration between JSON and YAML. The YAML package is loaded on first use. */
 import { type ParseError, parseTree, stripComments } from "jsonc-parser";
+import type { Node } from "yaml";
 import { INEXACT_YAML_NUMBER, isExactYamlNumber } from "../../../core/recipes/config/yaml-numbers.ts";
 import { isJson } from "../format.ts";
+
+/** YAML reads a missing value as null. In an edit, it is more often a slip. */
+const MISSING = "a value is missing. Put a space after each colon, and write null if you mean null";
 
 /** Returns JSON or YAML as JSON, with its numbers as they are written. @throws Error with the position of the problem if it is neither */
 export async function jsonOf(text: string): Promise<string> {
@@ -10,16 +14,21 @@ export async function jsonOf(text: string): Promise<string> {
   const lineCounter = new LineCounter();
   const document = parseDocument(withoutJsonComments(text), { lineCounter, merge: true });
   if (document.errors[0] !== undefined) throw document.errors[0];
+  const refuse = (node: unknown, why: string): never => {
+    throw new SyntaxError(`Line ${lineCounter.linePos((node as Node | null)?.range?.[0] ?? 0).line}: ${why}.`);
+  };
+  if (document.contents === null) refuse(null, MISSING);
   visit(document, {
+    Pair: (_, { key, value }) => void (value === null && refuse(key, MISSING)),
     Scalar: (role, node) => {
+      const { source = "", tag } = node;
+      if (node.value === null && source === "") refuse(node, MISSING);
       if (typeof node.value !== "number") return;
-      const { source = "", tag, range } = node;
-      if (role !== "key" && !isExactYamlNumber(source, tag !== undefined))
-        throw new SyntaxError(`Line ${lineCounter.linePos(range![0]).line}: ${INEXACT_YAML_NUMBER}.`);
+      if (role !== "key" && !isExactYamlNumber(source, tag !== undefined)) refuse(node, INEXACT_YAML_NUMBER);
       node.value = role === "key" ? source : `${NUMBER}${source}`;
     },
   });
-  return JSON.stringify(document.toJS() ?? null).replaceAll(new RegExp(`"${NUMBER}([^"]+)"`, "g"), "$1");
+  return JSON.stringify(document.toJS()).replaceAll(new RegExp(`"${NUMBER}([^"]+)"`, "g"), "$1");
 }
 
 /** YAML would read the comments of JSON as parts of names and values. @throws SyntaxError for invalid JSON with comments */

@@ -1,6 +1,7 @@
 /** Inspects a queue, and delivers or deletes its dead messages. */
 import { type Bytes, successor } from "../../bytes/bytes.ts";
-import type { KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
+import { errPreconditionFailed } from "../../errors.ts";
+import type { Compare, KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { destinationOf, dueIn, moveEach, promoteAll } from "./queue-due.ts";
 import {
@@ -286,15 +287,28 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
   }
 }
 
-/** Deletes the dead messages. @param options of the transaction that deletes them @returns their number */
-export async function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
+/**
+ * Deletes the dead messages.
+ * @param options of the transaction that deletes them
+ * @param asOf returns a revision. If a message has died after it, none is deleted
+ * @returns their number
+ */
+export async function purgeDead(
+  context: RecipeContext,
+  name: string,
+  options: CallOptions = {},
+  asOf?: () => Promise<number>,
+): Promise<number> {
   const { signal } = options;
   const before = await promoteAll(context, name, { signal });
   const all = keysUnder(queueKey(name, STATE.dead));
+  const noneSince: Compare[] = asOf === undefined ? [] : [{ ...all, target: "mod", operator: "less", value: (await asOf()) + 1 }];
   return withRetries(
     context,
     async (isAgain) => {
-      const [first] = (await context.store.txn(txnOf([], [deleteOp(all)]), options)).responses;
+      const { succeeded, responses } = await context.store.txn(txnOf(noneSince, [deleteOp(all)]), options);
+      if (!succeeded) throw errPreconditionFailed("nothing was changed, because a further dead letter has arrived", 0);
+      const [first] = responses;
       const deleted = first?.op === "delete" ? first.deleted : 0;
       return isAgain ? Math.max(deleted, await countAt(context, all, before)) : deleted;
     },

@@ -20,6 +20,8 @@ export interface RecipeEvent {
   /** Why that instance has failed, if it has. */
   readonly failure?: string;
   readonly revision: number;
+  /** The store has written the key as root, whoever asked for it. */
+  readonly isAuthorUnknown?: true;
   /** Callers that may read these keys may see the event. */
   readonly range: KeyRange;
 }

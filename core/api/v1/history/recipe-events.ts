@@ -14,7 +14,7 @@ import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { listOf, truncate } from "./event-texts.ts";
 import { HolderReader } from "./holder-events.ts";
 import type { Emit, HistoryView, RecipeEventKind, RecipeEventReader } from "./recipe-event.ts";
-import { ServiceReader } from "./service-events.ts";
+import { ServiceReader, statementReader } from "./service-events.ts";
 
 /** The readers by the segment of a key after `/quorate/`. */
 export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<string, RecipeEventReader>> {
@@ -34,25 +34,27 @@ export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<strin
     queues: new QueueReader(view, emit),
     schedules: new ScheduleReader(emit),
     services: new ServiceReader(view, emit),
+    "required-services": statementReader(emit, "required"),
+    "retired-services": statementReader(emit, "retired"),
   };
 }
 
 /** Where the events of each kind come from, after `/quorate/`. The function gets the segment of a name, with a slash unless it is empty. */
-const SOURCES: Readonly<Record<RecipeEventKind, (segment: string) => string>> = {
-  lock: (segment) => `locks/${segment}`,
-  election: (segment) => `elections/${segment}`,
-  config: (segment) => `config/${segment}`,
+const SOURCES: Readonly<Record<RecipeEventKind, (segment: string) => readonly string[]>> = {
+  lock: (segment) => [`locks/${segment}`],
+  election: (segment) => [`elections/${segment}`],
+  config: (segment) => [`config/${segment}`],
   // Publications and acknowledgements, which have to be read in one sequence.
-  rollout: () => "config",
-  queue: (segment) => `queues/${segment}`,
-  schedule: (segment) => `schedules/${segment.slice(0, -1)}`,
-  service: (segment) => `services/${segment}`,
+  rollout: () => ["config"],
+  queue: (segment) => [`queues/${segment}`],
+  schedule: (segment) => [`schedules/${segment.slice(0, -1)}`],
+  service: (segment) => [`services/${segment}`, `required-services/${segment.slice(0, -1)}`, `retired-services/${segment.slice(0, -1)}`],
 };
 
 /** Disjoint prefixes of all keys whose history is needed for the events of some kinds, and optionally of one name. */
 export function sourcesOf(kinds: readonly RecipeEventKind[], name: string | undefined): Bytes[] {
   const segment = name !== undefined && isName(name) ? `${segmentOf(name)}/` : "";
-  const all = kinds.map((kind) => ascii(`/quorate/${SOURCES[kind](segment)}`));
+  const all = kinds.flatMap((kind) => SOURCES[kind](segment)).map((source) => ascii(`/quorate/${source}`));
   return all.filter((prefix) => !all.some((other) => other !== prefix && prefix.startsWith(other)));
 }
 

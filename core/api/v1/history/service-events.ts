@@ -1,7 +1,8 @@
-/** The timeline events of services: every change that can move traffic. See recipe-events.ts. */
+/** The timeline events of services: every change that can move traffic or end an alert. See recipe-events.ts. */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { authorityOf } from "../../../discovery/instances.ts";
 import { inSlices } from "../../../flow/steps.ts";
+import { minOf } from "../../../leader/service-statements.ts";
 import { kindPrefix, nameOfSegment } from "../../../recipes/names.ts";
 import { mapLabels } from "../../../recipes/registry/instance-labels.ts";
 import { needsParsing, parsedKey } from "../../../recipes/registry/parsed-store.ts";
@@ -74,6 +75,19 @@ export class ServiceReader implements RecipeEventReader {
     const entry = entryIn(prefix, needsParsing(kv) ? await inSlices(this.#view.host, Infinity, parsedKey(kv)) : kv);
     return entry && instanceOf(entry);
   }
+}
+
+/** Reads what operators say of services. Whoever may read the instances may see it. */
+export function statementReader(emit: Emit, statement: "required" | "retired"): RecipeEventReader {
+  return {
+    take({ type, kv }, segment) {
+      const min = type === "put" && statement === "required" ? minOf(kv) : 1;
+      if (min === undefined) return;
+      const text = `is ${type === "put" ? "" : "no longer "}${statement}${min > 1 ? `, with at least ${min} usable instances` : ""}`;
+      const range = keysUnder((kindPrefix("services") + segment + "/") as Bytes);
+      emit({ kind: "service", name: nameOfSegment(segment), text, revision: kv.modRevision, range, isAuthorUnknown: true });
+    },
+  };
 }
 
 const statusChange = (before: Instance, now: Instance): Description[] => (before.status === now.status ? [] : [describeStatus(now)]);

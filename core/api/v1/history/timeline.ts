@@ -194,9 +194,9 @@ async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: Reci
   return { found, readTo: end > first ? store.origin(end + 1).time : 0 };
 }
 
-function entryOf({ member }: TimelineCall, { range: _, ...event }: RecipeEvent): Entry {
+function entryOf({ member }: TimelineCall, { range: _, isAuthorUnknown, ...event }: RecipeEvent): Entry {
   const { time, author } = member.store.origin(event.revision);
-  const by = author === null ? {} : { by: authorToJson(author) };
+  const by = author === null || isAuthorUnknown ? {} : { by: authorToJson(author) };
   return { time, ...event, ...by };
 }
 

@@ -16,11 +16,12 @@ import {
   purgeDead,
   redriveDead,
 } from "../../../../recipes/queues/queue-state.ts";
+import { keysUnder, readOf } from "../../../../recipes/requests.ts";
 import { afterWrite } from "../../../../recipes/retry.ts";
-import { errAbsent } from "../../../../errors.ts";
+import { errAbsent, errPreconditionFailed } from "../../../../errors.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../../local-store/member-store.ts";
-import { recordStart } from "../../idempotency/start-revision.ts";
+import { recordStart, stepOf } from "../../idempotency/start-revision.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, nameParam } from "../../framework/fields.ts";
 import { countedJson } from "../../framework/lazy-lists.ts";
@@ -178,10 +179,36 @@ const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
   },
 }));
 
+const countQuery = z.object({
+  count: z.coerce
+    .number()
+    .pipe(z.int().min(0))
+    .optional()
+    .describe("Returns 412, and changes nothing, unless there are exactly this many dead letters."),
+});
+
+type MessageCall = Call<{ name: string; id?: string }>;
+
+/** The revision at the first delivery of the request; 0 if a repeat cannot be recognised. */
+async function firstRevision({ params: { name }, store, once }: MessageCall): Promise<number> {
+  return once === undefined ? 0 : (await recordStart(store, once, queueKey(name, STATE.dead))).revision;
+}
+
+/** @returns a revision at which the queue has this many dead letters @throws QuorateError preconditionFailed */
+async function revisionWithCount(call: MessageCall, expected: number): Promise<number> {
+  const first = await firstRevision(call);
+  const request = readOf(keysUnder(queueKey(call.params.name, STATE.dead)), { revision: first, countOnly: true });
+  const { count, revision } = await call.context.store.range(request, { signal: call.signal });
+  if (count !== expected)
+    throw errPreconditionFailed(`nothing was changed, because the number of dead letters is now ${count} instead of ${expected}`, 0);
+  return first || revision;
+}
+
 /** @returns the number of messages. A repeat counts those that were dead at the first delivery */
-function redrive({ params: { name, id }, store, context, once: session, signal }: Call<{ name: string; id?: string }>): Promise<number> {
-  const firstRevision = session && (async () => (await recordStart(store, session, queueKey(name, STATE.dead))).revision);
-  return redriveDead(context, name, { id, asOf: firstRevision, signal });
+function redrive(call: MessageCall, expected?: number): Promise<number> {
+  const { params, context, signal } = call;
+  const asOf = (): Promise<number> => (expected === undefined ? firstRevision(call) : revisionWithCount(call, expected));
+  return redriveDead(context, params.name, { id: params.id, asOf, signal });
 }
 
 const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
@@ -189,9 +216,10 @@ const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
   ...REDRIVE,
   summary: "Retries all dead letters: they return to the queue as new messages.",
   params,
+  query: countQuery,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
-  handle: async (call) => json(200, { count: await redrive(call) }),
+  handle: async (call) => json(200, { count: await redrive(call, call.query.count) }),
 }));
 
 const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
@@ -214,11 +242,17 @@ const purge = operation("DELETE", `${PATH}/dead`, () => ({
   summary: "Deletes the dead letters.",
   description: "A repetition with the same `Idempotency-Key` within an hour gets the same number.",
   params,
+  query: countQuery,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
-  handle: async ({ params: { name }, context, services, once, signal }) => {
-    const options: MemberTxnOptions = { signal, session: once };
-    const count = await purgeDead(context, name, options);
+  handle: async (call) => {
+    const { context, services, once, signal } = call;
+    const { name } = call.params;
+    const expected = call.query.count;
+    const asOf = expected === undefined ? undefined : () => revisionWithCount(call, expected);
+    // The count takes the request's own session.
+    const options: MemberTxnOptions = { signal, session: once && stepOf(once, asOf === undefined ? 0 : 1) };
+    const count = await purgeDead(context, name, options, asOf);
     await afterWrite(() => removeStaleErrors(services, name));
     return json(200, { count });
   },
