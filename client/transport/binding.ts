@@ -20,7 +20,7 @@ export const LOCATION_HINTS = ["wnam", "enam", "sam", "weur", "eeur", "apac", "a
 export const JURISDICTIONS = ["eu", "us", "fedramp", "fedramp-high"] as const;
 
 /** Which object a binding reaches, and where a new one is created. */
-interface Placement {
+export interface Placement {
   readonly namespace?: string | undefined;
   readonly jurisdiction?: string | undefined;
   readonly locationHint?: string | undefined;

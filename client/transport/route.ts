@@ -1,15 +1,15 @@
 /** Decides, once for each client, how its requests reach the store: through a binding, with a custom `fetch`, or in the default way. */
-import { type ObjectBinding, throughBinding } from "./binding.ts";
+import { type ObjectBinding, type Placement, throughBinding } from "./binding.ts";
 import type { Fetch, HttpStoreOptions, OpenSocket } from "./http-store.ts";
 import { storeFetch } from "./node/store-fetch.ts";
 import { hasWebSocket } from "./node/untouched-fetch.ts";
 
 /** The options of `connect` that decide the route. */
-type RouteOptions = Parameters<typeof throughBinding>[1] & {
+interface RouteOptions extends Placement {
   readonly url?: string | undefined;
   readonly binding?: ObjectBinding | undefined;
   readonly fetch?: Fetch | undefined;
-};
+}
 
 /** How the requests of a client reach the store. */
 export interface Route extends Pick<HttpStoreOptions, "fetch" | "socketBody" | "hibernates"> {
