@@ -236,30 +236,30 @@ export class FullClient extends Client {
     };
   }
 
-  /** A configuration namespace. Without a codec, its values are any JSON. */
-  config(namespace: string, options?: ConfigOptions): Config<unknown>;
-  /** A configuration namespace whose keys have the types and defaults of a schema, such as a Zod object. */
+  /** A configuration. Without a codec, its values are any JSON. */
+  config(name: string, options?: ConfigOptions): Config<unknown>;
+  /** A configuration whose keys have the types and defaults of a schema, such as a Zod object. */
   config<T extends object, In>(
-    namespace: string,
+    name: string,
     schema: StandardSchema<In, T> & (In extends string ? never : unknown),
     options?: ConfigOptions,
   ): TypedConfig<T, In>;
-  /** A configuration namespace whose values have the type of the codec. */
-  config<T, In>(namespace: string, codec: Codec<T, In>, options?: ConfigOptions): Config<T, In>;
+  /** A configuration whose values have the type of the codec. */
+  config<T, In>(name: string, codec: Codec<T, In>, options?: ConfigOptions): Config<T, In>;
   /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
   config<Given, T, In>(
-    namespace: string,
+    name: string,
     first: GivenAs<Given, PlainOptions, ConfigOptions, Codec<T, In>>,
     options?: IfGiven<Given, PlainOptions, never, ConfigOptions>,
   ): Config<T, In>;
   config(
-    namespace: string,
+    name: string,
     codec: Codec<unknown> | StandardSchema<object> | ConfigOptions = {},
     options: ConfigOptions = {},
   ): Config<unknown> | TypedConfig<object> {
-    if (isConfigSchema(codec)) return new TypedConfig(this, namespace, codec, options);
-    if ("decode" in codec) return new Config(this, namespace, codec, options);
-    return new Config(this, namespace, json(), codec);
+    if (isConfigSchema(codec)) return new TypedConfig(this, name, codec, options);
+    if ("decode" in codec) return new Config(this, name, codec, options);
+    return new Config(this, name, json(), codec);
   }
 
   /** A local copy of keys, which a watch keeps up to date. */

@@ -1,4 +1,4 @@
-/** Gets a configuration from `GET /v1/config/{namespace}`: the stored bytes, except for the line breaks in JSON. */
+/** Gets a configuration from `GET /v1/config/{name}`: the stored bytes, except for the line breaks in JSON. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { endOfString } from "../../core/json-text.ts";
@@ -17,11 +17,11 @@ interface ConfigResponse {
 }
 
 /** @throws QuorateError `badField` */
-export function configRoute(context: RecipeContext, namespace: string): TaggedRoute<ConfigSnapshot> {
+export function configRoute(context: RecipeContext, name: string): TaggedRoute<ConfigSnapshot> {
   return {
-    path: `/v1/config/${segmentOf(namespace)}`,
+    path: `/v1/config/${segmentOf(name)}`,
     parse: (body) => asState(parseSnapshot(body)),
-    readKeys: async (signal) => asState(await readConfig(context, namespace, { signal })),
+    readKeys: async (signal) => asState(await readConfig(context, name, { signal })),
   };
 }
 

@@ -11,9 +11,9 @@ import type { Codec } from "../keys/values.ts";
 export type ConfigDecoder<T> = (key: string, stored: Bytes) => Promise<Decoded<T>>;
 
 /** A JSON codec gets plain text as a JSON string. Other codecs get the stored bytes. */
-export function configDecoder<T>(namespace: string, codec: Pick<Codec<T>, "decode">): ConfigDecoder<T> {
+export function configDecoder<T>(name: string, codec: Pick<Codec<T>, "decode">): ConfigDecoder<T> {
   return async (key, stored) => {
-    const source = (): ValueSource => ({ what: describeConfigKey(namespace, key), details: { key } });
+    const source = (): ValueSource => ({ what: describeConfigKey(name, key), details: { key } });
     const decoded = await tryDecode(codec, stored, source);
     const text = isInvalidJson(decoded) ? plainTextOf(stored) : undefined;
     return text === undefined ? decoded : tryDecode(codec, utf8Encode(JSON.stringify(text)), source);

@@ -32,7 +32,7 @@ export interface PublishedState extends ConfigState {
 /** A configuration, and what a reader requires of it. */
 export interface TypedSource<T> {
   readonly context: RecipeContext;
-  readonly namespace: string;
+  readonly name: string;
   readonly check: (entries: ConfigEntries) => Promise<Checked<T>>;
 }
 
@@ -90,9 +90,9 @@ export class ConfigHistory {
 
   async #read(revision: number): Promise<PublishedState | undefined> {
     if (this.#known.has(revision)) return this.#known.get(revision);
-    const { context, namespace, check } = this.#source;
+    const { context, name, check } = this.#source;
     try {
-      const { entries } = await readConfig(context, namespace, { ...this.#options, revision });
+      const { entries } = await readConfig(context, name, { ...this.#options, revision });
       return { entries, revision, issues: (await check(entries)).issues ?? [] };
     } catch (error) {
       if (isHistoryGone(error)) return undefined;
@@ -108,9 +108,9 @@ export class ConfigHistory {
 }
 
 /** Oldest first. */
-async function readDeletions({ context, namespace }: TypedSource<unknown>, upTo: number, { signal }: CallOptions): Promise<Deletion[]> {
+async function readDeletions({ context, name }: TypedSource<unknown>, upTo: number, { signal }: CallOptions): Promise<Deletion[]> {
   const deletions: Deletion[] = [];
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   const scope = openScope(context.host, [signal], DELETIONS_WAIT_MS);
   const readAfter = async (known: number): Promise<void> => {
     if (known >= upTo) return;

@@ -22,28 +22,25 @@ import { asBytes } from "../operations/as-bytes.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
 
 /**
- * Publishes changes, all at one revision. Retries have no further effect. The store checks the values against the schema of the namespace.
+ * Publishes changes of a configuration, all at one revision. Retries have no further effect.
+ * The store checks the values against its schema.
  * @throws QuorateError `preconditionFailed` if an `ifRevision` does not match; `schemaFailed`; `badField`
  */
 export async function publishConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   given: readonly ConfigChange[],
   options: PublishOptions = {},
 ): Promise<AsOf> {
   refuseUnknown("publishConfig", options, ["signal", "idempotencyKey", "check"]);
   for (const change of given) refuseUnknown("a change of publishConfig", change, ["key", "value", "ifRevision"]);
   const changes = given.map((change) => ({ ...change, value: change.value === null ? null : asBytes(change.value) }));
-  return runOperation("publishConfig", [context, namespace, changes, options], async (store) => {
+  return runOperation("publishConfig", [context, name, changes, options], async (store) => {
     const { check, signal } = options;
-    if (check !== undefined)
-      await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
+    if (check !== undefined) await checkChanges(context.host, name, await configSchema(context, name, { signal }), changes, check);
     if (new Set(changes.map(({ key }) => key)).size < changes.length) throw errDuplicateKey();
     const { revision } = await store
-      .call(
-        callOf<AsOf>("PATCH", pathOf(namespace), "revision", patchOf(changes), alwaysRetried(context.host, options.idempotencyKey)),
-        signal,
-      )
+      .call(callOf<AsOf>("PATCH", pathOf(name), "revision", patchOf(changes), alwaysRetried(context.host, options.idempotencyKey)), signal)
       .catch((error: unknown) => {
         throw withPublicationLimit(error, changes.length);
       });
@@ -61,8 +58,8 @@ export function patchOf(changes: readonly ConfigChange[]): object {
   };
 }
 
-function pathOf(namespace: string): string {
-  return `/v1/config/${segmentOf(namespace, "namespace")}`;
+function pathOf(name: string): string {
+  return `/v1/config/${segmentOf(name)}`;
 }
 
 /**
@@ -71,21 +68,21 @@ function pathOf(namespace: string): string {
  */
 export function rollBackConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   to: number,
   options: RollBackOptions = {},
 ): Promise<{ revision: number; changed: readonly string[] }> {
   refuseUnknown("rollBackConfig", options, ["signal", "idempotencyKey", "check", "ifRevisions"]);
-  return runOperation("rollBackConfig", [context, namespace, to, options], async (store) => {
+  return runOperation("rollBackConfig", [context, name, to, options], async (store) => {
     const { ifRevisions, check, signal } = options;
     if (check !== undefined) {
-      const old = await readPastConfig(context, namespace, { revision: to, signal });
-      const changes = differences(await readConfig(context, namespace, { signal }), old);
-      await checkChanges(context.host, namespace, await configSchema(context, namespace, { signal }), changes, check);
+      const old = await readPastConfig(context, name, { revision: to, signal });
+      const changes = differences(await readConfig(context, name, { signal }), old);
+      await checkChanges(context.host, name, await configSchema(context, name, { signal }), changes, check);
     }
     const identity = alwaysRetried(context.host, options.idempotencyKey);
     return store.call(
-      callOf<AsOf & { changed: string[] }>("POST", `${pathOf(namespace)}/rollback`, "revision", { to, if: ifRevisions }, identity),
+      callOf<AsOf & { changed: string[] }>("POST", `${pathOf(name)}/rollback`, "revision", { to, if: ifRevisions }, identity),
       signal,
     );
   });
@@ -97,15 +94,15 @@ export function rollBackConfig(
  */
 export async function acknowledgeConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   consumer: string,
   revision: number,
   options: CallOptions & { ttl?: Duration | undefined } = {},
 ): Promise<void> {
   refuseUnknown("acknowledgeConfig", options, ["signal", "ttl"]);
   optionalMs(options.ttl, "ttl");
-  const path = `${pathOf(namespace)}/rollout/${segmentOf(consumer, "consumer")}`;
-  return runOperation("acknowledgeConfig", [context, namespace, consumer, revision, options], (store) =>
+  const path = `${pathOf(name)}/rollout/${segmentOf(consumer, "consumer")}`;
+  return runOperation("acknowledgeConfig", [context, name, consumer, revision, options], (store) =>
     store.call(callOf("PUT", pathWith(path, { ttl: options.ttl }), undefined, { revision }, alwaysRetried(context.host)), options.signal),
   );
 }

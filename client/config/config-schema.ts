@@ -95,9 +95,9 @@ export async function issuesOfChanges(
 }
 
 /** The `badValue` error for a state that is invalid, or would be after a change. */
-export function errInvalidConfig(namespace: string, issues: readonly ConfigIssue[], verb: "does" | "would" = "does"): QuorateError {
+export function errInvalidConfig(name: string, issues: readonly ConfigIssue[], verb: "does" | "would" = "does"): QuorateError {
   const reasons = [...new Set(issues.map(({ message }) => message))].join("; ");
   const key = issues[0]?.key;
-  const message = `the configuration ${JSON.stringify(namespace)} ${verb} not match its schema: ${reasons}`;
+  const message = `the configuration ${JSON.stringify(name)} ${verb} not match its schema: ${reasons}`;
   return errBadValue(message, undefined, key === undefined ? {} : { key });
 }

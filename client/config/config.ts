@@ -1,4 +1,4 @@
-/** A configuration namespace with typed values: publish one or several at once, read them as of a revision, and subscribe to changes. */
+/** A configuration with typed values: publish one or several at once, read them as of a revision, and subscribe to changes. */
 import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
 import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import {
@@ -46,7 +46,7 @@ export interface ConfigValue<T> {
   revision: number;
 }
 
-/** A namespace as of one revision. */
+/** A configuration as of one revision. */
 export interface ConfigView<T> {
   /** The values by key. */
   entries: ReadonlyMap<string, ConfigValue<T>>;
@@ -54,9 +54,9 @@ export interface ConfigView<T> {
   revision: number;
 }
 
-/** The state of a namespace after a change, and the keys that changed. */
+/** The state of a configuration after a change, and the keys that changed. */
 export interface ConfigUpdate<T> extends ConfigView<T> {
-  /** Keys that changed. `reset`: the namespace was reloaded, so any key may have changed. */
+  /** Keys that changed. `reset`: the configuration was reloaded, so any key may have changed. */
   changed: readonly string[] | "reset";
 }
 
@@ -83,26 +83,26 @@ interface DecodedEntry<T> {
   readonly decoded: Decoded<T>;
 }
 
-/** A configuration namespace whose values have type `T`. */
+/** A configuration whose values have type `T`. */
 export class Config<T, In = T> {
   readonly #context: RecipeContext;
-  readonly #namespace: string;
+  readonly #name: string;
   readonly #codec: Codec<T, In>;
   readonly #decode: ConfigDecoder<T>;
   readonly #writes: CallOrder;
   readonly #check: SchemaCheck | undefined;
   readonly #validate: ValidateChanges | undefined;
 
-  /** Creates an object for a configuration namespace, without sending a request. */
-  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options?: ConfigOptions);
+  /** Creates an object for a configuration, without sending a request. */
+  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, options?: ConfigOptions);
   /** @internal */
-  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions, validate: ValidateChanges);
-  constructor(context: RecipeContext, namespace: string, codec: Codec<T, In>, options: ConfigOptions = {}, validate?: ValidateChanges) {
+  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, options: ConfigOptions, validate: ValidateChanges);
+  constructor(context: RecipeContext, name: string, codec: Codec<T, In>, options: ConfigOptions = {}, validate?: ValidateChanges) {
     refuseUnknown("config", options, ["check"]);
     this.#context = context;
-    this.#namespace = namespace;
+    this.#name = name;
     this.#codec = codec;
-    this.#decode = configDecoder(namespace, codec);
+    this.#decode = configDecoder(name, codec);
     this.#writes = new CallOrder(context.host);
     this.#check = options.check;
     this.#validate = validate;
@@ -131,7 +131,7 @@ export class Config<T, In = T> {
     const add = (change: PendingChange<In>, only: ChangeOptions | undefined): void => {
       refuseUnknown("a change of config.transact", only, ["ifRevision"]);
       if (isBuilt) {
-        const key = describeConfigKey(this.#namespace, change.key);
+        const key = describeConfigKey(this.#name, change.key);
         throw errBadField("changes", `${key} is not changed, because the function of transact has returned: await the change inside it`);
       }
       wanted.push({ ...change, ifRevision: only?.ifRevision });
@@ -149,7 +149,7 @@ export class Config<T, In = T> {
   /** Reads one value, optionally at a past revision; null if the key does not exist. @throws QuorateError `compacted`, `badValue` */
   async get(key: string, options?: CallOptions & { readonly revision?: number }): Promise<ConfigValue<T> | null> {
     refuseUnknown("config.get", options, ["signal", "revision"]);
-    const { entry } = await readConfigEntry(this.#context, this.#namespace, key, options);
+    const { entry } = await readConfigEntry(this.#context, this.#name, key, options);
     if (entry === undefined) return null;
     const decoded = await this.#decode(key, entry.value);
     if ("error" in decoded) throw decoded.error;
@@ -157,17 +157,17 @@ export class Config<T, In = T> {
   }
 
   /**
-   * Reads the whole namespace, optionally at a past revision. A value that cannot be decoded throws `badValue` when it is used.
+   * Reads the whole configuration, optionally at a past revision. A value that cannot be decoded throws `badValue` when it is used.
    * @throws QuorateError `compacted`
    */
   async read(options: CallOptions & { readonly revision?: number } = {}): Promise<ConfigView<T>> {
-    const snapshot = await readConfig(this.#context, this.#namespace, options);
+    const snapshot = await readConfig(this.#context, this.#name, options);
     return viewOf(await this.#decodeAll(snapshot), snapshot.revision);
   }
 
   /** Restores the state of revision `to` as a new revision. @throws QuorateError `compacted`, `schemaFailed`, `preconditionFailed` */
   rollBack(to: number, options: ConfigPublishOptions = {}): Promise<{ revision: number; changed: readonly string[] }> {
-    return this.#writes.run(() => rollBackConfig(this.#context, this.#namespace, to, { check: this.#check, ...options }), {
+    return this.#writes.run(() => rollBackConfig(this.#context, this.#name, to, { check: this.#check, ...options }), {
       signal: options.signal,
     });
   }
@@ -175,7 +175,7 @@ export class Config<T, In = T> {
   /** Yields the current state, and then each later one. A value that cannot be decoded is logged, and its key keeps the last valid one. */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<ConfigUpdate<T>, void, void> {
     const values = new SubscribedValues(this.#decode);
-    for await (const delta of subscribeDeltas(this.#context, this.#namespace, options)) {
+    for await (const delta of subscribeDeltas(this.#context, this.#name, options)) {
       const changed = delta.isReset ? "reset" : [...delta.entries.keys()];
       yield { entries: await values.update(delta), revision: delta.revision, changed };
     }
@@ -186,12 +186,12 @@ export class Config<T, In = T> {
    * @throws QuorateError `badField`
    */
   setSchema(schema: unknown, options?: CallOptions): Promise<AsOf> {
-    return this.#writes.run(() => setConfigSchema(this.#context, this.#namespace, schema, options), { signal: options?.signal });
+    return this.#writes.run(() => setConfigSchema(this.#context, this.#name, schema, options), { signal: options?.signal });
   }
 
   /** Records that a consumer has applied a revision. */
   acknowledge(consumer: string, revision: number, options?: CallOptions & { ttl?: Duration }): Promise<void> {
-    return acknowledgeConfig(this.#context, this.#namespace, consumer, revision, options);
+    return acknowledgeConfig(this.#context, this.#name, consumer, revision, options);
   }
 
   /**
@@ -199,13 +199,13 @@ export class Config<T, In = T> {
    * @returns null on timeout
    */
   whenRolledOut(revision: number, options?: CallOptions & { wait?: Duration; atLeast?: number }): Promise<Rollout | null> {
-    return whenRolledOut(this.#context, this.#namespace, revision, options);
+    return whenRolledOut(this.#context, this.#name, revision, options);
   }
 
   /** Creates a local copy that is kept up to date. */
   near(signal?: AbortSignal | (CallOptions & StaleOptions)): NearConfig {
     const valid = new ValidEntries(this.#decode);
-    return new NearConfig(this.#context, this.#namespace, nearOptions(signal), async (step) =>
+    return new NearConfig(this.#context, this.#name, nearOptions(signal), async (step) =>
       (await valid.update(step)) ? undefined : valid.entries,
     );
   }
@@ -219,7 +219,7 @@ export class Config<T, In = T> {
     const send = async (): Promise<AsOf> => {
       const changes = await encoding;
       if (this.#validate) await this.#validate(changes, signal);
-      return publishConfig(this.#context, this.#namespace, changes, { signal, idempotencyKey, check: this.#check });
+      return publishConfig(this.#context, this.#name, changes, { signal, idempotencyKey, check: this.#check });
     };
     // A check of the whole configuration depends on the earlier changes of all keys.
     const order = this.#validate ? { signal } : { scope: new Set(wanted.map(({ key }) => key)), signal };

@@ -35,12 +35,12 @@ export class TypedConfig<T, In = T> {
   #lastRead: StateChoice<T> | undefined;
 
   /** Creates an object for a configuration, without sending a request. */
-  constructor(context: RecipeContext, namespace: string, schema: StandardSchema<In, T>, options: ConfigOptions = {}) {
-    this.#source = { context, namespace, check: (entries) => checkState(schema, entries) };
-    this.#untyped = new Config(context, namespace, json(), options, async (changes, signal) => {
-      const { entries } = await readConfig(context, namespace, { signal });
+  constructor(context: RecipeContext, name: string, schema: StandardSchema<In, T>, options: ConfigOptions = {}) {
+    this.#source = { context, name, check: (entries) => checkState(schema, entries) };
+    this.#untyped = new Config(context, name, json(), options, async (changes, signal) => {
+      const { entries } = await readConfig(context, name, { signal });
       const issues = await issuesOfChanges(schema, entries, changes);
-      if (issues.length > 0) throw errInvalidConfig(namespace, issues, "would");
+      if (issues.length > 0) throw errInvalidConfig(name, issues, "would");
     });
   }
 
@@ -82,11 +82,11 @@ export class TypedConfig<T, In = T> {
 
   /** Yields the values that `read` returns, now and after each change. @throws QuorateError `badValue` if there are none to begin with */
   async *subscribe(options: CallOptions & Pick<WatchRequest, "onFollowing"> = {}): AsyncGenerator<TypedConfigUpdate<T>, void, void> {
-    const { context, namespace } = this.#source;
+    const { context, name } = this.#source;
     const { signal } = options;
     let choice: StateChoice<T> | undefined;
     try {
-      for await (const step of subscribeConfig(context, namespace, options)) {
+      for await (const step of subscribeConfig(context, name, options)) {
         const before = choice?.state;
         const isNext = step.changes !== "reset";
         // An error would end the subscription, so a subscriber keeps a default that it already uses. The update has the `error`.
@@ -136,14 +136,14 @@ export class TypedConfig<T, In = T> {
   }
 
   async #read(options: CallOptions & { readonly revision?: number }): Promise<StateChoice<T>> {
-    const { context, namespace, check } = this.#source;
-    const snapshot = await readConfig(context, namespace, options);
+    const { context, name, check } = this.#source;
+    const snapshot = await readConfig(context, name, options);
     if (!options.revision) {
       this.#lastRead = await chooseState(this.#source, snapshot, { previous: this.#lastRead, signal: options.signal });
       return this.#lastRead;
     }
     const checked = await check(snapshot.entries);
-    if (checked.issues !== undefined) throw errInvalidConfig(namespace, checked.issues);
+    if (checked.issues !== undefined) throw errInvalidConfig(name, checked.issues);
     return { state: { ...snapshot, values: checked.values }, error: undefined, published: { ...snapshot, issues: [] } };
   }
 }

@@ -24,15 +24,15 @@ export function viewOfChoice<T>({ state, error }: StateChoice<T>): TypedConfigVi
 
 /** A local copy of a configuration, kept up to date. It keeps its values during an outage, and an invalid key keeps its last valid one. */
 export class TypedNearConfig<T> {
-  readonly #namespace: string;
+  readonly #name: string;
   readonly #copy: NearConfig;
   #view: TypedConfigView<T> | undefined;
 
   /** @internal */
   constructor(source: TypedSource<T>, options: CallOptions & StaleOptions) {
     let previous: StateChoice<T> | undefined;
-    this.#namespace = source.namespace;
-    this.#copy = new NearConfig(source.context, source.namespace, options, async (step, signal) => {
+    this.#name = source.name;
+    this.#copy = new NearConfig(source.context, source.name, options, async (step, signal) => {
       // An error would end the updates, so a running copy keeps a default that it already uses. Its view has the `error`.
       const allowsDefaults = this.#view !== undefined;
       const choice = await chooseState(source, step, {
@@ -69,7 +69,7 @@ export class TypedNearConfig<T> {
   get<Key extends keyof T>(key: Key): T[Key] {
     const { current } = this;
     if (current !== undefined) return current.values[key];
-    throw errBadValue(`the copy of the configuration ${JSON.stringify(this.#namespace)} has no values yet: await its "ready" first`);
+    throw errBadValue(`the copy of the configuration ${JSON.stringify(this.#name)} has no values yet: await its "ready" first`);
   }
 
   /** Stops watching the configuration. */

@@ -11,7 +11,7 @@ type Values = Record<string, number>;
 /** It has no store, so any request fails. */
 const SOURCE: TypedSource<Values> = {
   context: {} as RecipeContext,
-  namespace: "bounds",
+  name: "bounds",
   check: async (entries) => {
     const values = Object.fromEntries(Array.from(entries, ([key, { value }]) => [key, Number(value)]));
     return values["min"]! <= values["max"]! ? { values } : { issues: [{ key: undefined, message: "min is above max" }] };

@@ -61,14 +61,14 @@ export async function chooseState<T>(
   { entries, revision, etag }: ConfigSnapshot,
   { previous, isNext = false, allowsDefaults = false, ...options }: ChoiceOptions<T>,
 ): Promise<StateChoice<T>> {
-  const { namespace, check } = source;
+  const { name, check } = source;
   const checked = await check(entries);
   const published = { entries, revision, etag, issues: checked.issues ?? [] };
   // Rule 1.
   if (checked.issues === undefined) return { state: { entries, revision, values: checked.values }, error: undefined, published };
   if (previous?.error !== undefined && previous.published.etag === etag) return previous;
 
-  const error = errInvalidConfig(namespace, checked.issues);
+  const error = errInvalidConfig(name, checked.issues);
   const warn = (line: string): void => warnOnce(line, line + etag);
   // Before the search, which may time out.
   warn(error.message);
@@ -85,7 +85,7 @@ export async function chooseState<T>(
   const found = await findValidState(source, { check, history, inUse }, { isNext, isAllowed });
   // A schema that depends on the time or on another service may refuse even the state in use.
   const state = found ?? (inUse && isAllowed(inUse) ? inUse : undefined);
-  if (found !== undefined) warn(`in the configuration ${JSON.stringify(namespace)}, ${describeReplacements(published, found)}`);
+  if (found !== undefined) warn(`in the configuration ${JSON.stringify(name)}, ${describeReplacements(published, found)}`);
   const reported = state === undefined ? errBadValue(`${error.message}. ${NO_VALID_STATE}`, undefined, error.details) : error;
   return { state, error: reported, published, history: history.used };
 }

@@ -31,14 +31,14 @@ export interface ConfigReader {
 
 /** Uses the output of a schema. See valid-state.ts for invalid values. */
 export function schemaReader(
-  namespace: string,
+  name: string,
   schema: StandardSchema<unknown, object>,
   { allowsDefaults }: { allowsDefaults: boolean },
 ): ConfigReader {
   const check = (entries: ConfigEntries): Promise<Checked<object>> => checkState(schema, entries);
   return {
     async read(context, published, { previous, signal }) {
-      const choice = await chooseState({ context, namespace, check }, published, { previous: previous?.choice, allowsDefaults, signal });
+      const choice = await chooseState({ context, name, check }, published, { previous: previous?.choice, allowsDefaults, signal });
       const invalidKeys = new Set(choice.published.issues.flatMap(({ key }) => key ?? []));
       return { values: choice.state?.values, invalidKeys: [...invalidKeys], choice };
     },
@@ -48,7 +48,7 @@ export function schemaReader(
 
 /** Converts each value to the type of its default, or else uses the last value of its key that can be converted. */
 export function defaultsReader(
-  namespace: string,
+  name: string,
   defaults: object,
   { logsInvalid, allowsDefaults }: { logsInvalid: boolean; allowsDefaults: boolean },
 ): ConfigReader {
@@ -69,15 +69,15 @@ export function defaultsReader(
   return {
     async read(context, listed, { previous, signal }) {
       // The store lists JSON without its line breaks, which a reader of its text must get.
-      const published = [...listed.entries].some(isJsonAsText) ? await readConfig(context, namespace, { signal }) : listed;
+      const published = [...listed.entries].some(isJsonAsText) ? await readConfig(context, name, { signal }) : listed;
       const { values, issues } = convert(published.entries);
       const invalidKeys = issues.map(({ key }) => key);
       if (issues.length === 0) return { values, invalidKeys, inUse: published };
       for (const key of logsInvalid ? invalidKeys : []) {
-        const source = describeConfigKey(namespace, key);
+        const source = describeConfigKey(name, key);
         warnOnce(`cannot use ${source}: ${WRONG_TYPE}`, source);
       }
-      const history = new ConfigHistory({ context, namespace, check }, { ...published, issues }, { known: new Map(), signal });
+      const history = new ConfigHistory({ context, name, check }, { ...published, issues }, { known: new Map(), signal });
       const inUse = await replaceInvalidValues({ check, history, inUse: previous?.inUse });
       const usesDefault = invalidKeys.some((key) => Object.hasOwn(defaults, key) && !inUse.entries.has(key));
       return { values: usesDefault && !allowsDefaults ? undefined : convert(inUse.entries).values, invalidKeys, inUse };

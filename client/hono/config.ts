@@ -39,7 +39,7 @@ export interface ConfigOptions extends ReachOptions {
    * Called at each read for a value that the schema refuses, or that cannot have the type of its default. Requests do not wait for it.
    * Default: log once. With a schema, the reason is always logged.
    */
-  onInvalid?: ((name: string, written: string) => unknown) | undefined;
+  onInvalid?: ((key: string, written: string) => unknown) | undefined;
 }
 
 /** The published state, and what requests get for it. */
@@ -56,19 +56,19 @@ interface StoreConfig {
 }
 
 /**
- * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration namespace. While the
+ * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration. While the
  * published value of a key is invalid, requests get its last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
  * may be older than `maxAge`. If no valid state is available, it responds with 503.
  * @param client clients with the same address share their values
  */
 export function config<T extends object>(
   client: ClientSource,
-  namespace: string,
+  name: string,
   schema: StandardSchema<unknown, T>,
   options?: ConfigOptions,
 ): MiddlewareHandler<{ Variables: { config: Readonly<T>; configStale?: boolean } }>;
 /**
- * Creates middleware that sets `c.var.config`: the values of a configuration namespace, merged over the defaults. `c.var.configStale` is
+ * Creates middleware that sets `c.var.config`: the values of a configuration, merged over the defaults. `c.var.configStale` is
  * true if they may be older than `maxAge`, because the store did not respond.
  *
  * Each value is converted to the type of its default. The middleware polls instead of watching, because many serverless hosts freeze
@@ -77,13 +77,13 @@ export function config<T extends object>(
  */
 export function config<T extends object>(
   client: ClientSource,
-  namespace: string,
+  name: string,
   defaults: T,
   options?: ConfigOptions,
 ): MiddlewareHandler<{ Variables: { config: Readonly<T>; configStale?: boolean } }>;
 export function config(
   client: ClientSource,
-  namespace: string,
+  name: string,
   shape: object,
   options: ConfigOptions = {},
 ): MiddlewareHandler<{ Variables: { config: object; configStale?: boolean } }> {
@@ -93,15 +93,15 @@ export function config(
   const maxAgeMs = milliseconds(maxAge, "maxAge");
   const allowsDefaults = onError === "allow";
   const reader = isConfigSchema(shape)
-    ? schemaReader(namespace, shape, { allowsDefaults })
-    : defaultsReader(namespace, shape, { logsInvalid: onInvalid === undefined, allowsDefaults });
+    ? schemaReader(name, shape, { allowsDefaults })
+    : defaultsReader(name, shape, { logsInvalid: onInvalid === undefined, allowsDefaults });
   const caches = new CacheTable<StoreConfig>();
   const isWaitFixed = options.timeout !== undefined;
 
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
     await host.stopPrerendering?.();
-    const { cache, received } = caches.get(storeKey(store), () => openConfig(namespace, reader, onInvalid));
+    const { cache, received } = caches.get(storeKey(store), () => openConfig(name, reader, onInvalid));
     const hasFallback = (): boolean => cache.value !== undefined || allowsDefaults;
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
@@ -116,21 +116,21 @@ export function config(
   };
 }
 
-function openConfig(namespace: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"]): StoreConfig {
+function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"]): StoreConfig {
   let received: ConfigSnapshot["entries"] = new Map();
-  const reportInvalid = (host: Host, name: string, { entries }: ConfigSnapshot): void => {
+  const reportInvalid = (host: Host, key: string, { entries }: ConfigSnapshot): void => {
     if (onInvalid === undefined) return;
-    const reporting = Promise.resolve(onInvalid(name, utf8Decode(entries.get(name)?.value ?? EMPTY)));
+    const reporting = Promise.resolve(onInvalid(key, utf8Decode(entries.get(key)?.value ?? EMPTY)));
     logRejection(host, "onInvalid", reporting);
     host.background(reporting.catch(() => {})); // a Worker would cancel it after the response
   };
   const cache = new CachedRead<KnownConfig>({
     async read(context, known, signal) {
-      const published = await readIfChanged(context, configRoute(context, namespace), known?.published, signal);
+      const published = await readIfChanged(context, configRoute(context, name), known?.published, signal);
       received = published.content.entries;
       const isUnchanged = published.content === known?.published.content && known.reading.values !== undefined;
       const reading = isUnchanged ? known.reading : await reader.read(context, published.content, { previous: known?.reading, signal });
-      for (const name of reading.invalidKeys) reportInvalid(context.host, name, published.content);
+      for (const key of reading.invalidKeys) reportInvalid(context.host, key, published.content);
       return { published, reading };
     },
     isRefusal: (error) => !isUnavailable(error),

@@ -15,7 +15,7 @@ import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { OtherStores } from "../parts/namespaces/other-stores.tsx";
 import { Choice, Form } from "../parts/form.tsx";
 import { Name } from "../parts/name.tsx";
-import { type NamespaceValue as Value, allOf, valuesIn } from "../parts/recipes/namespace-values.ts";
+import { type ConfigEntry as Value, allOf, valuesIn } from "../parts/recipes/config-values.ts";
 import { NextPart, partAfter } from "../parts/next-part.tsx";
 import { NewItem } from "../parts/keys/new-item.tsx";
 import { Paged } from "../parts/paged.tsx";

@@ -1,4 +1,4 @@
-/** Dialog that opens a page, a service, a queue, a configuration namespace, or a key by its prefix. */
+/** Dialog that opens a page, a service, a queue, a configuration, or a key by its prefix. */
 import { useEffect, useRef, useState } from "preact/hooks";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { bytesOf, nameSegment, keySegment, shown } from "../key-value.ts";
@@ -24,7 +24,7 @@ interface Target {
 
 const pages = PAGES.map(({ path, title }) => ({ icon: path, text: title, path }));
 
-/** Services, queues and namespaces, which have a page each. */
+/** Services, queues and configurations, which have a page each. */
 async function namedNow(signal: AbortSignal): Promise<readonly Target[]> {
   const kinds = ["services", "queues", "config"] as const;
   const named = await Promise.all(kinds.map((kind) => namesOf(kind, signal)));

@@ -34,7 +34,7 @@ import { MemberStore } from "../local-store/member-store.ts";
 const STALLED_MS = 60_000;
 /** Maximum entries per list. More than this suggests a common cause. */
 export const LISTED_MAX = 50;
-/** Maximum queues, topics and namespaces inspected, each, and maximum names scanned to find readable ones. */
+/** Maximum queues, topics and configurations inspected, each, and maximum names scanned to find readable ones. */
 export const NAMES_MAX = 2_000;
 const SCAN_MAX = 10_000;
 /** Names found per time slice. */

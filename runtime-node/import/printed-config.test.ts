@@ -11,7 +11,7 @@ import { type Format, readSource } from "./read-source.ts";
 
 const fileOf = (bytes: string, name = "standard input"): InputFile => InputFile.of(name, Buffer.from(bytes, "latin1"));
 const published = (bytes: string, name?: string, format?: Format): Promise<Map<string, Bytes>> =>
-  readConfigValues(fileOf(bytes, name), { namespace: "copy", format, store: undefined });
+  readConfigValues(fileOf(bytes, name), { name: "copy", format, store: undefined });
 const meaningOf = (values: Map<string, Bytes>): string =>
   JSON.stringify([...values].map(([key, value]) => [key, parseConfigValue(value, parseExactly)]));
 

@@ -49,7 +49,7 @@ export function printedJson(values: Values, revision: number): object {
   };
 }
 
-/** Reads `printedJson`, or the reply of `GET /v1/config/{namespace}`, whose values are parsed. @returns undefined for any other text */
+/** Reads `printedJson`, or the reply of `GET /v1/config/{name}`, whose values are parsed. @returns undefined for any other text */
 export function valuesInPrintedJson(text: string): Map<string, Bytes> | undefined {
   const { revision, values, bytes = {}, revisions, ...others } = objectIn(text);
   if (!Number.isInteger(revision) || !isObject(values) || !isTexts(bytes) || Object.keys(others).length > 0) return undefined;

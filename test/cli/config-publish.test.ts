@@ -29,7 +29,7 @@ function publish(name: string, yaml: string, ...more: string[]): ReturnType<type
 }
 
 const read = (name: string, text: string): ReturnType<typeof readConfigValues> =>
-  readConfigValues(InputFile.of(name, Buffer.from(text)), { namespace: "shop", format: undefined, store: undefined });
+  readConfigValues(InputFile.of(name, Buffer.from(text)), { name: "shop", format: undefined, store: undefined });
 const exported = (...keys: string[]): string => keys.map((key) => JSON.stringify({ key: btoa(key), value: btoa("1") })).join("\n");
 
 test.each([

@@ -178,7 +178,7 @@ test("a variable that is set already ends it at the start, unless a flag chooses
 test("it waits for its configuration, and keeps one that works", async () => {
   const waiting = run("--config", "app", "--", "sh", "-c", 'echo "$COLOUR" >> seen; exec sleep 1000');
   await untilTrue(() => waiting.stderr() !== "", { what: () => "it says that it waits" });
-  expect(waiting.stderr()).toBe("the configuration is not used: the namespace app has no values\n");
+  expect(waiting.stderr()).toBe("the configuration is not used: the configuration app has no values\n");
   await publish({ colour: "blue" });
   await untilLines("seen", "blue");
   await publish({ colour: "red", path: "/tmp" });
@@ -237,7 +237,7 @@ test("an instance that acquires the permit restarts with the newest configuratio
 });
 
 test("reports invalid arguments", async () => {
-  expect(await run("--config", "app").ended).toMatchObject({ code: 128, stderr: expect.stringContaining("a namespace and a program") });
+  expect(await run("--config", "app").ended).toMatchObject({ code: 128, stderr: expect.stringContaining("a configuration and a program") });
   expect(await run("--", "true").ended).toMatchObject({ code: 128 });
   expect(await run("--config", "app", "--signal", "WINK", "--", "true").ended).toMatchObject({
     code: 128,

@@ -195,7 +195,7 @@ test("config publishes a number as a string if parsing would alter it", async ()
   expect((await quorate(["config", "get", "inside"])).stdout).toBe('all={"id":12345678901234567890,"node":1.10}\n');
   expect(await quorate(["config", "publish", "inside", "a=1", "a=2"])).toMatchObject({
     code: 128,
-    stderr: expect.stringContaining("argument 2 after the namespace repeats a key"),
+    stderr: expect.stringContaining("argument 2 after the name repeats a key"),
   });
   expect((await quorate(["config", "get", "versions"])).stdout).toBe('id="12345678901234567890"\nlimit=10\nnode="1.10"\n');
 });

@@ -109,7 +109,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
       await page.getByRole("link", { name: "Locks" }).last().click();
       await page.locator("tr[data-place=holder]").getByText("ann").waitFor();
       await page.getByRole("link", { name: "Configuration" }).last().click();
-      const card = page.locator("[data-namespace=then]");
+      const card = page.locator("[data-config=then]");
       await card.locator(".diff ins").getByText('"limit": 2').waitFor();
       await lab().confirm(lab().button("Bring back …", card), "Bring back");
       await card.getByText("has not changed").waitFor();

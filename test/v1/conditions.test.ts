@@ -45,8 +45,8 @@ test("only these writes accept If-Match, and each applies it", async () => {
   expect(await accepting("if-match", true)).toEqual({
     "PUT /v1/kv/{key*}": 412,
     "DELETE /v1/kv/{key*}": 412,
-    "PUT /v1/config/{namespace}/{key}": 412,
-    "DELETE /v1/config/{namespace}/{key}": 412,
+    "PUT /v1/config/{name}/{key}": 412,
+    "DELETE /v1/config/{name}/{key}": 412,
     "PUT /v1/counters/{name}": 412,
     "PUT /v1/topics/{name}/cursors/{consumer}": 412,
     "PUT /v1/tasks/{name}": 412,
@@ -57,8 +57,8 @@ test("only these writes accept If-None-Match", async () => {
   expect(Object.keys(await accepting("if-none-match", true))).toEqual([
     "PUT /v1/kv/{key*}",
     "DELETE /v1/kv/{key*}",
-    "PUT /v1/config/{namespace}/{key}",
-    "DELETE /v1/config/{namespace}/{key}",
+    "PUT /v1/config/{name}/{key}",
+    "DELETE /v1/config/{name}/{key}",
   ]);
 });
 

@@ -1,11 +1,11 @@
 import type { Sample } from "./sample.ts";
 
-const NS = "/v1/config/{namespace}";
-const KEY = "/v1/config/{namespace}/{key}";
-const SCHEMA = "/v1/config/{namespace}/.schema";
-const ROLLBACK = "/v1/config/{namespace}/rollback";
-const ROLLOUT = "/v1/config/{namespace}/rollout";
-const ACK = "/v1/config/{namespace}/rollout/{consumer}";
+const CONFIG = "/v1/config/{name}";
+const KEY = "/v1/config/{name}/{key}";
+const SCHEMA = "/v1/config/{name}/.schema";
+const ROLLBACK = "/v1/config/{name}/rollback";
+const ROLLOUT = "/v1/config/{name}/rollout";
+const ACK = "/v1/config/{name}/rollout/{consumer}";
 const TYPED = { type: "object", properties: { port: { type: "integer" } } };
 
 export const CONFIG_SAMPLES: readonly Sample[] = [
@@ -24,16 +24,21 @@ export const CONFIG_SAMPLES: readonly Sample[] = [
   { method: "PUT", path: KEY, status: 412, request: () => ({ path: "/v1/config/app/port", body: "81", headers: { "if-match": '"1"' } }) },
   { method: "GET", path: KEY, status: 200, request: () => ({ path: "/v1/config/app/port" }) },
   { method: "GET", path: KEY, status: 404, request: () => ({ path: "/v1/config/app/none" }) },
-  { method: "GET", path: NS, status: 200, request: () => ({ path: "/v1/config/app" }) },
-  { method: "GET", path: NS, status: 304, request: () => ({ path: "/v1/config/none?wait=10ms", headers: { "if-none-match": '"0-0"' } }) },
+  { method: "GET", path: CONFIG, status: 200, request: () => ({ path: "/v1/config/app" }) },
+  {
+    method: "GET",
+    path: CONFIG,
+    status: 304,
+    request: () => ({ path: "/v1/config/none?wait=10ms", headers: { "if-none-match": '"0-0"' } }),
+  },
   {
     method: "PATCH",
-    path: NS,
+    path: CONFIG,
     status: 200,
     request: () => ({ path: "/v1/config/app", body: { set: { host: "a", port: 82 }, delete: ["old"], if: { old: 0 } } }),
   },
-  { method: "PATCH", path: NS, status: 412, request: () => ({ path: "/v1/config/app", body: { set: { port: 83 }, if: { port: 1 } } }) },
-  { method: "PATCH", path: NS, status: 400, request: () => ({ path: "/v1/config/app", body: { set: { a: 1 }, delete: ["a"] } }) },
+  { method: "PATCH", path: CONFIG, status: 412, request: () => ({ path: "/v1/config/app", body: { set: { port: 83 }, if: { port: 1 } } }) },
+  { method: "PATCH", path: CONFIG, status: 400, request: () => ({ path: "/v1/config/app", body: { set: { a: 1 }, delete: ["a"] } }) },
   { method: "GET", path: SCHEMA, status: 404, request: () => ({ path: "/v1/config/app/.schema" }) },
   { method: "PUT", path: SCHEMA, status: 200, request: () => ({ path: "/v1/config/app/.schema", body: TYPED }) },
   { method: "GET", path: SCHEMA, status: 200, request: () => ({ path: "/v1/config/app/.schema" }) },

@@ -12,7 +12,7 @@ import { Nothing, insteadOf } from "../failure.tsx";
 import { instanceIn } from "../recipes/instances.ts";
 import { LabelCells } from "../recipes/label-cells.tsx";
 import { Name, inText } from "../name.tsx";
-import { allOf, valuesIn } from "../recipes/namespace-values.ts";
+import { allOf, valuesIn } from "../recipes/config-values.ts";
 import { Paged } from "../paged.tsx";
 import { ReadableChanges } from "./past-changes.tsx";
 import type { Span } from "./past.ts";
@@ -35,8 +35,8 @@ function Missing({ polled, what }: { readonly polled: Polled<unknown>; readonly 
 
 const CONFIG = "/quorate/config/";
 
-/** The keys of each namespace, by its segment. */
-function byNamespace(keys: readonly StoredKey[]): ReadonlyMap<string, readonly StoredKey[]> {
+/** The keys of each configuration, by its segment. */
+function byConfig(keys: readonly StoredKey[]): ReadonlyMap<string, readonly StoredKey[]> {
   const found = new Map<string, StoredKey[]>();
   for (const stored of keys) {
     const [, , , segment = ""] = stored.key.split("/");
@@ -51,7 +51,7 @@ export function PastConfig({ span }: PastProps) {
   const [reloads, setReloads] = useState(0);
   const load = async (signal: AbortSignal) => {
     const [former, later] = await Promise.all([keysAt(CONFIG, span.from, signal), keysAt(CONFIG, span.to ?? 0, signal)]);
-    return { former: byNamespace(former), later: byNamespace(later) };
+    return { former: byConfig(former), later: byConfig(later) };
   };
   const polled = usePoll(load, Infinity, `${span.from} ${span.to}`, reloads);
   const { value } = polled;
@@ -62,7 +62,7 @@ export function PastConfig({ span }: PastProps) {
     <Paged items={names} what="configuration">
       {(page) =>
         page.map((segment) => (
-          <Namespace
+          <OneConfig
             key={segment}
             segment={segment}
             former={value.former.get(segment) ?? []}
@@ -76,7 +76,7 @@ export function PastConfig({ span }: PastProps) {
   );
 }
 
-interface NamespaceProps {
+interface OneConfigProps {
   readonly segment: string;
   readonly former: readonly StoredKey[];
   readonly later: readonly StoredKey[];
@@ -84,12 +84,12 @@ interface NamespaceProps {
   readonly onDone: () => void;
 }
 
-function Namespace({ segment, former, later, since, onDone }: NamespaceProps) {
+function OneConfig({ segment, former, later, since, onDone }: OneConfigProps) {
   const prefix = `${CONFIG}${segment}/`;
   const [before, after] = [former, later].map((keys) => (keys.length === 0 ? "" : allOf(valuesIn(prefix, keys)))) as [string, string];
   const name = nameOfSegment(segment);
   return (
-    <section class="card" aria-label={name} data-namespace={name}>
+    <section class="card" aria-label={name} data-config={name}>
       <div class="bar">
         <h3 class="mono">
           <Name text={name} />

@@ -11,7 +11,7 @@ import { queryOf } from "../history/past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
-import { nameIn } from "./namespace-values.ts";
+import { nameIn } from "./config-values.ts";
 
 /** The most changes of keys that the API returns. */
 const HISTORY_MAX = 1_000;

@@ -1,4 +1,4 @@
-/** A value in a namespace, with buttons to edit, publish and delete it. */
+/** A value in a configuration, with buttons to edit, publish and delete it. */
 import type { RefObject } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { Action, Confirm } from "../action.tsx";
@@ -23,7 +23,7 @@ const DEBOUNCE_MS = 300;
 export type Notation = "json" | "yaml";
 
 interface ValueLocation {
-  /** URL-encoded name of the namespace. */
+  /** URL-encoded name of the configuration. */
   readonly path: string;
   readonly onDone: () => void;
 }

@@ -1,13 +1,13 @@
-/** Which consumers use the newest configuration of each namespace. */
+/** Which consumers use the newest configuration of each configuration. */
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { namesAt } from "./names-of.ts";
 import { unlessUnknown } from "./queue-states.ts";
 
-export type Rollout = ReplyOf<"GET /v1/config/{namespace}/rollout">;
+export type Rollout = ReplyOf<"GET /v1/config/{name}/rollout">;
 
-/** Prefix of all namespaces and of `config-acks`, which records the revision that each consumer uses. */
+/** Prefix of all configurations and of `config-acks`, which records the revision that each consumer uses. */
 export const CONFIG = utf8Encode("/quorate/config");
 
 /** @param path after `/v1/config/` */

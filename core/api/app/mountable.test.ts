@@ -82,13 +82,7 @@ test("v1 operations are routes, and middleware sees which one handled a request"
     matched.push(routePath(context, context.req.routeIndex + Number(IS_HONO_5)));
   });
   for (const path of ["/v1/kv/a/b", "/ns/orders/v1/locks/a", "/v1/config/a/rollout", "/v1/config/a/b", "/health"]) await app.request(path);
-  expect(matched).toEqual([
-    "/v1/kv/:key{.*}",
-    "/ns/:ns/v1/locks/:name",
-    "/v1/config/:namespace/rollout",
-    "/v1/config/:namespace/:key",
-    "/*",
-  ]);
+  expect(matched).toEqual(["/v1/kv/:key{.*}", "/ns/:ns/v1/locks/:name", "/v1/config/:name/rollout", "/v1/config/:name/:key", "/*"]);
   expect(app.routes).toContainEqual(expect.objectContaining({ method: "POST", path: "/v1/txn" }));
 });
 

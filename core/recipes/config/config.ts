@@ -2,9 +2,9 @@
  * Configuration: clients publish values, one or several at once, and subscribe to them. Values that are published together become visible
  * together, and every version can be read until the history is compacted.
  *
- *     /quorate/config/<namespace>/<key>             the value: any bytes, usually JSON; see values.ts
- *     /quorate/config/<namespace>/.schema           a JSON Schema of an object; each value is checked as the property of its key
- *     /quorate/config-acks/<namespace>/<consumer>   the revision that a consumer uses, in decimal, on a lease; see rollout.ts
+ *     /quorate/config/<name>/<key>             the value: any bytes, usually JSON; see values.ts
+ *     /quorate/config/<name>/.schema           a JSON Schema of an object; each value is checked as the property of its key
+ *     /quorate/config-acks/<name>/<consumer>   the revision that a consumer uses, in decimal, on a lease; see rollout.ts
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
@@ -48,7 +48,7 @@ export interface ConfigEntry {
   revision: number;
 }
 
-/** A namespace as of one revision. */
+/** A configuration as of one revision. */
 export interface ConfigSnapshot {
   /** All values, by key. */
   entries: ReadonlyMap<string, ConfigEntry>;
@@ -58,9 +58,9 @@ export interface ConfigSnapshot {
   etag: string;
 }
 
-/** The values of a configuration namespace after a change. */
+/** The values of a configuration after a change. */
 export interface ConfigStep extends ConfigSnapshot {
-  /** Changed values by key, null if deleted; `reset`: the namespace was reloaded. */
+  /** Changed values by key, null if deleted; `reset`: the configuration was reloaded. */
   changes: ReadonlyMap<string, Bytes | null> | "reset";
 }
 
@@ -88,20 +88,20 @@ export interface PublishOptions extends OnceOptions {
   check?: SchemaCheck | undefined;
 }
 
-/** The prefix of a namespace's keys. @throws QuorateError `badField` */
-export function configPrefix(namespace: string): Bytes {
-  return prefixOf(KIND, namespace);
+/** The prefix of a configuration's keys. @throws QuorateError `badField` */
+export function configPrefix(name: string): Bytes {
+  return prefixOf(KIND, name);
 }
 
 /** @throws QuorateError `badField` */
-export function configKey(namespace: string, key: string): Bytes {
+export function configKey(name: string, key: string): Bytes {
   if (key === "rollout") throw errBadField("key", "key: the name rollout is reserved");
-  return ascii(configPrefix(namespace) + segmentOf(key, "key").replace(/^\./, "%2E"));
+  return ascii(configPrefix(name) + segmentOf(key, "key").replace(/^\./, "%2E"));
 }
 
-/** The key of a namespace's JSON Schema. @throws QuorateError `badField` */
-export function schemaKey(namespace: string): Bytes {
-  return ascii(configPrefix(namespace) + SCHEMA);
+/** The key of a configuration's JSON Schema. @throws QuorateError `badField` */
+export function schemaKey(name: string): Bytes {
+  return ascii(configPrefix(name) + SCHEMA);
 }
 
 /**
@@ -110,12 +110,12 @@ export function schemaKey(namespace: string): Bytes {
  */
 export async function publishConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   changes: readonly ConfigChange[],
   options: PublishOptions = {},
 ): Promise<AsOf> {
   if (changes.length === 0) throw errBadField("changes", "changes: must not be empty");
-  return publish(context, namespace, { kind: "publication", changes, more: [], request: changes }, options);
+  return publish(context, name, { kind: "publication", changes, more: [], request: changes }, options);
 }
 
 interface Publication {
@@ -131,24 +131,24 @@ interface Publication {
 
 async function publish(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   { kind, changes, more, request, note }: Publication,
   { check, idempotencyKey, signal }: PublishOptions,
 ): Promise<AsOf> {
   checkPublicationSize(context.store, changes, kind);
-  const schema = schemaKey(namespace);
-  const keyed = changes.map((change) => ({ ...change, at: configKey(namespace, change.key) }));
+  const schema = schemaKey(name);
+  const keyed = changes.map((change) => ({ ...change, at: configKey(name, change.key) }));
   const conditional = keyed.filter(({ ifRevision }) => ifRevision !== undefined);
   const conditions = conditional.flatMap(conditionOf);
   const reads = [rangeOp(oneKey(schema)), ...conditional.map(({ at }) => rangeOp(oneKey(at), { keysOnly: true }))];
   const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
   // Even without an idempotency key, a late retry must not undo newer changes.
   const key = idempotencyKey ?? retryKeyOf(context);
-  return deduplicate(context, { kind: KIND, name: namespace, key, request, signal }, async (parts) => {
+  return deduplicate(context, { kind: KIND, name, key, request, signal }, async (parts) => {
     const validate = async (seen: TxnResult) => {
       const recorded = parts.recorded(foundAt(seen, reads.length));
       const [kv] = foundAt(seen, 0);
-      if (recorded === undefined) await checkChanges(context.host, namespace, kv === undefined ? null : schemaIn(kv), changes, check);
+      if (recorded === undefined) await checkChanges(context.host, name, kv === undefined ? null : schemaIn(kv), changes, check);
       return { recorded, kv };
     };
     const read = txnOf([], [...reads, ...parts.reads]);
@@ -189,13 +189,13 @@ function holds({ ifRevision }: ConfigChange, kv: KeyValue | undefined): boolean 
 /** @internal Checks changes before they are published. @param schema null if there is none @throws QuorateError `schemaFailed` */
 export async function checkChanges(
   host: Host,
-  namespace: string,
+  name: string,
   schema: unknown,
   changes: readonly ConfigChange[],
   check: SchemaCheck | undefined,
 ): Promise<void> {
   if (schema === null) {
-    const warning = `the configuration ${JSON.stringify(namespace)} ignores the option "check" until it has a schema`;
+    const warning = `the configuration ${JSON.stringify(name)} ignores the option "check" until it has a schema`;
     if (check !== undefined) host.warn?.(warning, warning);
     return;
   }
@@ -223,17 +223,12 @@ export async function checkValues(schema: unknown, changes: readonly ConfigChang
 }
 
 /**
- * Sets the JSON Schema of a namespace; null removes it. It describes an object with a property for each key.
+ * Sets the JSON Schema of a configuration; null removes it. It describes an object with a property for each key.
  * Values that are already published are not checked.
  * @throws QuorateError `badField`
  */
-export async function setConfigSchema(
-  context: RecipeContext,
-  namespace: string,
-  schema: unknown,
-  options: CallOptions = {},
-): Promise<AsOf> {
-  const key = schemaKey(namespace);
+export async function setConfigSchema(context: RecipeContext, name: string, schema: unknown, options: CallOptions = {}): Promise<AsOf> {
+  const key = schemaKey(name);
   refuseUnknown("setConfigSchema", options, ["signal"]);
   if (schema !== null) {
     const stored = utf8Encode(JSON.stringify(await inSlices(context.host, Infinity, jsonSchemaOf(schema))));
@@ -243,9 +238,9 @@ export async function setConfigSchema(
   return { revision };
 }
 
-/** Reads the JSON Schema of a namespace; null if it has none. */
-export async function configSchema(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<unknown> {
-  const { kvs } = await readKeys(context, readOf(oneKey(schemaKey(namespace))), options);
+/** Reads the JSON Schema of a configuration; null if it has none. */
+export async function configSchema(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<unknown> {
+  const { kvs } = await readKeys(context, readOf(oneKey(schemaKey(name))), options);
   return kvs[0] === undefined ? null : schemaIn(kvs[0]);
 }
 
@@ -254,14 +249,14 @@ export function schemaIn(kv: KeyValue): object {
   return storedIn(kv, "a JSON Schema", []);
 }
 
-/** Reads a namespace, optionally at a past revision. @throws QuorateError `compacted` */
+/** Reads a configuration, optionally at a past revision. @throws QuorateError `compacted` */
 export async function readConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   options: ReadOptions & { revision?: number | undefined } = {},
 ): Promise<ConfigSnapshot> {
   refuseUnknown<typeof options & RecipeRetryOptions>("readConfig", options, ["signal", "revision", "serializable", "minRevision", "until"]);
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   const { kvs, revision } = await readUnder(context, prefix, options);
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
 }
@@ -272,17 +267,17 @@ export async function readConfig(
  */
 export async function readPastConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   options: ReadOptions & { revision?: number | undefined } = {},
 ): Promise<ConfigSnapshot> {
   try {
-    return await readConfig(context, namespace, options);
+    return await readConfig(context, name, options);
   } catch (error) {
     if (!isCompacted(error)) throw error;
     const { code, reason, message, details } = error as QuorateError;
     const oldest = details["compactRevision"];
     if (typeof oldest !== "number") throw error; // etcd's API does not name it
-    const { entries } = await readConfig(context, namespace, { ...options, revision: oldest });
+    const { entries } = await readConfig(context, name, { ...options, revision: oldest });
     const advice = [...entries.values()].some(({ revision }) => revision > options.revision!)
       ? `The oldest available revision is ${oldest}, and has newer values`
       : `Use revision ${oldest}, which has the same values, except for any keys that were deleted in between`;
@@ -293,15 +288,15 @@ export async function readPastConfig(
 /** Reads one value, optionally at a past revision. @throws QuorateError `compacted` */
 export async function readConfigEntry(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   key: string,
   { revision: at = 0, ...options }: ReadOptions & { readonly revision?: number | undefined } = {},
 ): Promise<AsOf & { readonly entry: ConfigEntry | undefined }> {
   if (/^[\w-][\w.-]{0,255}$/.test(key)) {
-    const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(namespace) + key)), { revision: at }), options);
+    const { kvs, revision } = await readKeys(context, readOf(oneKey(ascii(configPrefix(name) + key)), { revision: at }), options);
     if (kvs[0] !== undefined) return { entry: { value: kvs[0].value, revision: kvs[0].modRevision }, revision: at || revision };
   }
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   const reads = spellingRanges(prefix, key).map((range) => rangeOp(range, { revision: at }));
   const result = await commit(context, txnOf([], reads), options);
   const spellings = reads.flatMap((_, n) => foundAt(result, n)).filter((kv) => keyIn(prefix, kv.key) === key);
@@ -311,17 +306,17 @@ export async function readConfigEntry(
 }
 
 /**
- * Yields a namespace, now and after each change. No change is skipped. If the history that it needs has been compacted, it yields a
+ * Yields a configuration, now and after each change. No change is skipped. If the history that it needs has been compacted, it yields a
  * `reset`. So it does if the store has lost its data, which is the only time that the revision decreases. Ends without an error when the
  * signal fires.
  */
 export async function* subscribeConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigStep, void, void> {
   refuseUnknown("subscribeConfig", options, [...FOLLOW_OPTIONS, "onInterrupted"]);
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   let entries: ReadonlyMap<string, ConfigEntry> = new Map();
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
     if (kvs !== null) {
@@ -335,22 +330,22 @@ export async function* subscribeConfig(
   }
 }
 
-/** @internal All values of a namespace, or those that one revision has changed. */
+/** @internal All values of a configuration, or those that one revision has changed. */
 export interface ConfigDelta extends AsOf {
-  /** Whether the namespace was reloaded, so that keys without an entry no longer exist. */
+  /** Whether the configuration was reloaded, so that keys without an entry no longer exist. */
   readonly isReset: boolean;
   /** null: the key was deleted. */
   readonly entries: ReadonlyMap<string, ConfigEntry | null>;
 }
 
-/** @internal Like `subscribeConfig`, for a caller that keeps the state itself: the cost of a change does not grow with the namespace. */
+/** @internal Like `subscribeConfig`, for a caller that keeps the state itself: the cost of a change does not grow with its size. */
 export async function* subscribeDeltas(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigDelta, void, void> {
   refuseUnknown("subscribeConfig", options, FOLLOW_OPTIONS);
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
     if (kvs !== null) {
       if (!isKnown) yield { revision, isReset: true, entries: await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)) };
@@ -383,7 +378,7 @@ function* afterEvents(
 /** Like `subscribeConfig`, but skips states that are outdated. Ends without an error when the signal fires. */
 export async function* newestConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   options: FollowOptions = {},
 ): AsyncGenerator<ConfigSnapshot, void, void> {
   refuseUnknown("newestConfig", options, FOLLOW_OPTIONS);
@@ -391,7 +386,7 @@ export async function* newestConfig(
   const onFollowing = (isFollowing: boolean): void => logRejection(context.host, "onFollowing", options.onFollowing?.(isFollowing));
   // Its errors are thrown, so they need not be logged.
   const host = overlay(context.host, { log: () => {} });
-  const all = new NearConfig({ store: context.store, host }, namespace, { signal, after, onFollowing });
+  const all = new NearConfig({ store: context.store, host }, name, { signal, after, onFollowing });
   try {
     for (let last = -1; ;) {
       const next = await all.until((revision) => revision !== last);
@@ -411,12 +406,12 @@ export async function* newestConfig(
 type PrepareState = (step: ConfigStep, signal: AbortSignal) => Promise<ConfigSnapshot["entries"] | void>;
 
 /**
- * A local copy of a namespace, kept up to date. It goes back to an earlier state only if the store has lost its data, and serves the last
- * one during an outage. If the host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
+ * A local copy of a configuration, kept up to date. It goes back to an earlier state only if the store has lost its data, and serves the
+ * last one during an outage. If the host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
  */
 export class NearConfig {
   readonly #host: Host;
-  readonly #namespace: string;
+  readonly #name: string;
   readonly #following: WatchSupervisor;
   #current: ConfigSnapshot | undefined;
   /** Set while some of the current values are bad. */
@@ -425,22 +420,22 @@ export class NearConfig {
   #lostRevision: number | undefined;
   #isClosed = false;
 
-  /** Creates a local copy of a namespace and starts to watch it. */
-  constructor(context: RecipeContext, namespace: string, options?: FollowOptions & StaleOptions);
+  /** Creates a local copy of a configuration and starts to watch it. */
+  constructor(context: RecipeContext, name: string, options?: FollowOptions & StaleOptions);
   /** @internal */
-  constructor(context: RecipeContext, namespace: string, options: FollowOptions & StaleOptions, prepare: PrepareState);
-  constructor(context: RecipeContext, namespace: string, options: FollowOptions & StaleOptions = {}, prepare?: PrepareState) {
+  constructor(context: RecipeContext, name: string, options: FollowOptions & StaleOptions, prepare: PrepareState);
+  constructor(context: RecipeContext, name: string, options: FollowOptions & StaleOptions = {}, prepare?: PrepareState) {
     refuseUnknown("NearConfig", options, [...FOLLOW_OPTIONS, "onStale"]);
     const { signal, after, onFollowing: listener } = options;
     this.#host = context.host;
-    this.#namespace = namespace;
-    this.#following = new WatchSupervisor(context.host, `the copy of the configuration ${JSON.stringify(namespace)}`, (attempt) => {
+    this.#name = name;
+    this.#following = new WatchSupervisor(context.host, `the copy of the configuration ${JSON.stringify(name)}`, (attempt) => {
       const onFollowing = (isFollowing: boolean): void => {
         attempt.onFollowing(isFollowing);
         logRejection(context.host, "onFollowing", listener?.(isFollowing));
       };
       const request = { ...attempt, onFollowing, after: this.#current === undefined ? after : undefined };
-      return this.#follow(subscribeConfig(context, namespace, request), attempt, prepare);
+      return this.#follow(subscribeConfig(context, name, request), attempt, prepare);
     });
     this.#following.reportTo(options.onStale);
     whenAborted(signal, () => this.close());
@@ -476,7 +471,7 @@ export class NearConfig {
     if (entry === undefined) return undefined;
     const value = parseConfigValue(entry.value);
     if (value === undefined) {
-      const source = describeConfigKey(this.#namespace, key);
+      const source = describeConfigKey(this.#name, key);
       this.#host.warn?.(`ignoring ${source}: ${BINARY_VALUE}`, source);
     }
     return value;
@@ -498,7 +493,7 @@ export class NearConfig {
     }
   }
 
-  /** Stops watching the namespace. */
+  /** Stops watching the configuration. */
   close(): void {
     this.#following.close();
     this.#isClosed = true;
@@ -520,7 +515,7 @@ export class NearConfig {
 }
 
 export interface RollBackOptions extends PublishOptions {
-  /** Only if the namespace has these keys, last changed at these revisions. */
+  /** Only if the configuration has these keys, last changed at these revisions. */
   ifRevisions?: Readonly<Record<string, number>> | undefined;
 }
 
@@ -530,16 +525,16 @@ export interface RollBackOptions extends PublishOptions {
  */
 export async function rollBackConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   to: number,
   { ifRevisions, ...options }: RollBackOptions = {},
 ): Promise<{ readonly revision: number; readonly changed: readonly string[] }> {
   const request = ["rollback", to];
-  const done = await publishedBefore(context, namespace, request, options);
-  if (done !== undefined) return { revision: done, changed: await changedAt(context, namespace, done, options) };
-  const old = await readPastConfig(context, namespace, { revision: to, signal: options.signal });
+  const done = await publishedBefore(context, name, request, options);
+  if (done !== undefined) return { revision: done, changed: await changedAt(context, name, done, options) };
+  const old = await readPastConfig(context, name, { revision: to, signal: options.signal });
   for (let tries = 1; ; tries++) {
-    const now = await readConfig(context, namespace, { signal: options.signal });
+    const now = await readConfig(context, name, { signal: options.signal });
     if (ifRevisions !== undefined && !isAsExpected(now, ifRevisions)) {
       throw errPreconditionFailed("the configuration has been changed in the meantime", now.revision);
     }
@@ -547,13 +542,13 @@ export async function rollBackConfig(
     // With a key, even a no-op is recorded: a late retry must not undo newer changes.
     if (changes.length === 0 && options.idempotencyKey === undefined) return { revision: now.revision, changed: [] };
     // Requires that everything is still as it was read: nothing added, changed or deleted.
-    const nothingNewer: Compare = { ...keysUnder(configPrefix(namespace)), target: "mod", operator: "less", value: now.revision + 1 };
-    const asRead = [...now.entries].map(([key, { revision }]) => modifiedAt(configKey(namespace, key), revision));
+    const nothingNewer: Compare = { ...keysUnder(configPrefix(name)), target: "mod", operator: "less", value: now.revision + 1 };
+    const asRead = [...now.entries].map(([key, { revision }]) => modifiedAt(configKey(name, key), revision));
     const changed = changes.map(({ key }) => key);
     const listed = utf8Encode(JSON.stringify(changed));
     const note = listed.length <= NOTE_BYTES_MAX ? listed : undefined;
     const publishIf = (more: readonly Compare[]): Promise<AsOf> =>
-      publish(context, namespace, { kind: "rollback", changes, more, request, note }, options);
+      publish(context, name, { kind: "rollback", changes, more, request, note }, options);
     try {
       const { revision } = await publishIf([nothingNewer, ...asRead]).catch((error: unknown) => {
         if (!isReason(error, "tooManyOps")) throw error;
@@ -568,18 +563,18 @@ export async function rollBackConfig(
 }
 
 /** @internal The keys that a rollback has changed, according to the record of its request. */
-export async function rolledBackKeys(context: RecipeContext, namespace: string, note: Bytes, revision: number): Promise<readonly string[]> {
-  return (jsonOf(note)?.json as string[] | undefined) ?? changedAt(context, namespace, revision, {});
+export async function rolledBackKeys(context: RecipeContext, name: string, note: Bytes, revision: number): Promise<readonly string[]> {
+  return (jsonOf(note)?.json as string[] | undefined) ?? changedAt(context, name, revision, {});
 }
 
 /** The revision at which an earlier attempt with the same key has published. */
 function publishedBefore(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   request: readonly unknown[],
   { idempotencyKey: key, signal }: PublishOptions,
 ): Promise<number | undefined> {
-  return deduplicate(context, { kind: KIND, name: namespace, key, request, signal }, async ({ reads, recorded }) => {
+  return deduplicate(context, { kind: KIND, name, key, request, signal }, async ({ reads, recorded }) => {
     if (reads.length === 0) return undefined;
     const seen = await commit(context, txnOf([], reads), { signal });
     return recorded(foundAt(seen, 0))?.revision;
@@ -587,10 +582,10 @@ function publishedBefore(
 }
 
 /** The keys that changed at a revision; none if the history no longer goes back that far. */
-async function changedAt(context: RecipeContext, namespace: string, revision: number, { signal }: CallOptions): Promise<string[]> {
+async function changedAt(context: RecipeContext, name: string, revision: number, { signal }: CallOptions): Promise<string[]> {
   try {
-    const before = await readConfig(context, namespace, { revision: revision - 1, signal });
-    return differences(before, await readConfig(context, namespace, { revision, signal })).map(({ key }) => key);
+    const before = await readConfig(context, name, { revision: revision - 1, signal });
+    return differences(before, await readConfig(context, name, { revision, signal })).map(({ key }) => key);
   } catch (error) {
     if (!isCompacted(error)) throw error;
     return [];
@@ -619,7 +614,7 @@ function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEn
   return entries;
 }
 
-/** The name of the value in a key of a namespace; undefined for keys that are not values. */
+/** The name of the value in a key of a configuration; undefined for keys that are not values. */
 export function keyIn(prefix: Bytes, key: Bytes): string | undefined {
   const segment = key.slice(prefix.length) as Bytes;
   return segment === SCHEMA || segment === "" || segment.includes("/") ? undefined : nameOfSegment(segment);

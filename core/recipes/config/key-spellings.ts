@@ -1,7 +1,7 @@
 /**
  * A name has several spellings as a key, because any character may be percent-encoded, in either case, and an etcdctl user may have written
  * any of them. Every other spelling differs from the usual one at some first character. For `a b`, which is usually `a%20b`, those begin with
- * `%61`, `a `, or `a%20%62`. These ranges are normally empty, however many keys the namespace has.
+ * `%61`, `a `, or `a%20%62`. These ranges are normally empty, however many keys the configuration has.
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";

@@ -2,7 +2,7 @@
  * Which revision of a configuration each consumer uses. Consumers report it under separate keys, so that no subscriber of the values is
  * woken. A consumer that does not report within its TTL is no longer counted.
  *
- *     /quorate/config-acks/<namespace>/<consumer>   the revision, in decimal, on a lease that all consumers of a slice of time share
+ *     /quorate/config-acks/<name>/<consumer>   the revision, in decimal, on a lease that all consumers of a slice of time share
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { errBadField } from "../../errors.ts";
@@ -38,7 +38,7 @@ export interface Rollout {
  */
 export async function acknowledgeConfig(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   consumer: string,
   revision: number,
   { ttl = "1m", signal }: CallOptions & { readonly ttl?: Duration | undefined } = {},
@@ -46,7 +46,7 @@ export async function acknowledgeConfig(
   if (!Number.isSafeInteger(revision) || revision < 1) throw errBadField("revision", "revision must be a whole number above 0");
   const seconds = milliseconds(ttl, "ttl") / 1_000;
   if (seconds < 2 || seconds > TTL_SECONDS_MAX) throw errBadField("ttl", `ttl must be from 2s to 1d; it is ${JSON.stringify(ttl)}`);
-  const key = ascii(prefixOf(KIND, namespace) + segmentOf(consumer, "consumer"));
+  const key = ascii(prefixOf(KIND, name) + segmentOf(consumer, "consumer"));
   const power = Math.ceil(Math.log2(Math.max(seconds, TTL_SECONDS_MIN)));
   const ms = 2 ** power * 1_000;
   const read = [rangeOp(oneKey(key))];
@@ -68,9 +68,9 @@ export async function acknowledgeConfig(
 }
 
 /** Reads which revision each consumer uses. */
-export async function configRollout(context: RecipeContext, namespace: string, options: ReadOptions = {}): Promise<Rollout> {
+export async function configRollout(context: RecipeContext, name: string, options: ReadOptions = {}): Promise<Rollout> {
   refuseUnknown("configRollout", options, ["signal", "serializable", "minRevision"]);
-  const prefix = prefixOf(KIND, namespace);
+  const prefix = prefixOf(KIND, name);
   const { kvs, revision } = await readUnder(context, prefix, options);
   const consumers = new Map<string, number>();
   await recordAll(context, prefix, kvs, consumers);
@@ -85,19 +85,19 @@ export async function configRollout(context: RecipeContext, namespace: string, o
  */
 export async function whenRolledOut(
   context: RecipeContext,
-  namespace: string,
+  name: string,
   revision: number,
   options: WaitOptions & { atLeast?: number | undefined } = {},
 ): Promise<Rollout | null> {
   refuseUnknown("whenRolledOut", options, ["wait", "signal", "atLeast"]);
   const { wait, signal, atLeast } = options;
-  const prefix = prefixOf(KIND, namespace);
+  const prefix = prefixOf(KIND, name);
   return untilState(
     context,
     { wait, signal },
     {
       follow: (following) => followRollout(context, prefix, following),
-      read: () => configRollout(context, namespace, { signal }),
+      read: () => configRollout(context, name, { signal }),
       isReached: (rollout) => isRolledOut(rollout, revision, atLeast),
     },
   );

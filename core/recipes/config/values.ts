@@ -22,6 +22,6 @@ export function parseConfigValue(stored: Bytes, parse: (json: string) => unknown
 }
 
 /** Names a value in a message. */
-export function describeConfigKey(namespace: string, key: string): string {
-  return `the key ${JSON.stringify(key)} of the configuration ${JSON.stringify(namespace)}`;
+export function describeConfigKey(name: string, key: string): string {
+  return `the key ${JSON.stringify(key)} of the configuration ${JSON.stringify(name)}`;
 }

@@ -60,7 +60,7 @@ export interface ServiceEvent extends EventOf<"service.up" | "service.down"> {
 
 /** Values of a configuration were published or deleted together. */
 export interface ConfigChangedEvent<Value = EventBytes> extends EventOf<"config.changed"> {
-  /** Name of the configuration namespace. */
+  /** Name of the configuration. */
   config: string;
   /** `value` is null if the key was deleted, and missing if `truncated`. */
   changes: { key: string; value?: Value | null }[];

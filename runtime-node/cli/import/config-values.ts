@@ -16,7 +16,7 @@ import { sourceOf } from "../../import/state-source.ts";
 /** What to read from a file. */
 export interface ConfigFileOptions {
   /** Name of the configuration. */
-  readonly namespace: string;
+  readonly name: string;
   /** undefined: detect it. */
   readonly format: Format | undefined;
   /** The store to take from the backup of a cluster. */
@@ -30,7 +30,7 @@ export interface ConfigFileOptions {
 export async function readConfigValues(file: InputFile, options: ConfigFileOptions): Promise<Map<string, Bytes>> {
   const source = await openSource(file, options);
   if (source.warning !== undefined) printError(`warning: ${source.warning}`);
-  const prefix = configPrefix(options.namespace);
+  const prefix = configPrefix(options.name);
   const [plain, own] = [new Map<string, Bytes>(), new Map<string, Bytes>()];
   let hasRecipes = false;
   for (const entry of source.entries()) {
@@ -43,7 +43,7 @@ export async function readConfigValues(file: InputFile, options: ConfigFileOptio
   }
   const values = hasRecipes ? own : new Map([...plain].map(([key, value]) => [nameOf(file, key as Bytes), value]));
   if (values.size > 0) return values;
-  throw new CommandError(`${file.name} has no values for the configuration ${JSON.stringify(options.namespace)}`, EXIT.input);
+  throw new CommandError(`${file.name} has no values for the configuration ${JSON.stringify(options.name)}`, EXIT.input);
 }
 
 function nameOf(file: InputFile, key: Bytes): string {

@@ -25,7 +25,7 @@ export const SOURCE_KINDS = ["services", "config", "keys", "under"] as const;
 
 export interface Source {
   readonly kind: (typeof SOURCE_KINDS)[number];
-  /** Name of the service or namespace, the key, or the prefix. Undefined: all services, or all namespaces. */
+  /** Name of the service or configuration, the key, or the prefix. Undefined: all services, or all configurations. */
   readonly name: string | undefined;
 }
 
@@ -155,7 +155,7 @@ function add(data: Data, { kind, name }: Source, kvs: readonly KeyValue[]): void
     case "services":
       return addServices(data.services, kvs);
     case "config":
-      if (name !== undefined) data.config[name] = named(); // so that errors name the missing value, not its namespace
+      if (name !== undefined) data.config[name] = named(); // so that errors name the missing value, not its configuration
       return addConfig(data.config, kvs);
     case "keys":
       if (kvs[0] !== undefined) data.keys[name!] = textIn(kvs[0].value);
@@ -222,8 +222,8 @@ function addConfig(config: Record<string, unknown>, kvs: readonly KeyValue[]): v
   for (const { key, value } of kvs) {
     const segment = key.slice(key.lastIndexOf("/") + 1);
     if (segment === "" || segment === ".schema") continue;
-    const namespace = (config[nameOfKey("config", key)!] ??= named()) as Record<string, unknown>;
+    const values = (config[nameOfKey("config", key)!] ??= named()) as Record<string, unknown>;
     const parsed = parseConfigValue(value, parseExactly);
-    namespace[nameOfSegment(ascii(segment))] = parsed === undefined ? new BinaryValue(value) : parsed;
+    values[nameOfSegment(ascii(segment))] = parsed === undefined ? new BinaryValue(value) : parsed;
   }
 }

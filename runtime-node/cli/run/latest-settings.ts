@@ -32,7 +32,7 @@ export class LatestSettings {
     this.#onEmpty = onEmpty;
     this.#context = context;
     this.#wanted = wanted;
-    this.#sources = wanted.namespaces.map((name) => ({ kind: "config", name }));
+    this.#sources = wanted.configs.map((name) => ({ kind: "config", name }));
     this.#signal = AbortSignal.any([signal, this.#closed.signal]);
     this.#log = log;
     void this.#follow();

@@ -5,10 +5,10 @@ import { type Wanted, settingsFor } from "./program-settings.ts";
 
 function settings(config: Record<string, Record<string, unknown>>, wanted: Partial<Wanted> = {}) {
   const data = { services: {}, config, keys: {}, under: {} };
-  return settingsFor(data, { namespaces: Object.keys(config), fileKeys: [], environment: { PATH: "/bin" }, ...wanted });
+  return settingsFor(data, { configs: Object.keys(config), fileKeys: [], environment: { PATH: "/bin" }, ...wanted });
 }
 
-test("keys become variables, or files on request; a later namespace takes precedence", () => {
+test("keys become variables, or files on request; a later configuration takes precedence", () => {
   const values = { shared: { "db.max-size": 5, colour: "blue" }, app: { colour: "it's\n$red", "2nd": { a: [1] }, cert: "-----" } };
   expect(settings(values, { fileKeys: ["cert"] })).toEqual({
     variables: { DB_MAX_SIZE: "5", COLOUR: "it's\n$red", _2ND: '{"a":[1]}' },
@@ -17,7 +17,7 @@ test("keys become variables, or files on request; a later namespace takes preced
 });
 
 test.each([
-  [{ app: {} }, "the namespace app has no values"],
+  [{ app: {} }, "the configuration app has no values"],
   [{ app: { "a.b": 1, "a-b": 2 } }, "a.b and a-b would both be the variable A_B"],
   [{ app: { path: "x" } }, "path would replace the variable PATH, which is set already"],
   [{ app: { ld_preload: "x" } }, "ld_preload would be the variable LD_PRELOAD, which makes programs run other code"],

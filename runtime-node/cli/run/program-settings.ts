@@ -10,8 +10,8 @@ export interface ProgramSettings {
 }
 
 export interface Wanted {
-  /** Later namespaces take precedence. */
-  readonly namespaces: readonly string[];
+  /** Later configurations take precedence. */
+  readonly configs: readonly string[];
   /** Keys whose values are passed as files. */
   readonly fileKeys: readonly string[];
   /** The inherited environment. */
@@ -72,12 +72,12 @@ export function settingsFor(data: Data, wanted: Wanted): ProgramSettings {
   return { variables, files };
 }
 
-/** The values of all namespaces, by key. @throws MissingSettings */
-function mergedValues(data: Data, { namespaces, fileKeys }: Wanted): ReadonlyMap<string, unknown> {
+/** The values of all configurations, by key. @throws MissingSettings */
+function mergedValues(data: Data, { configs, fileKeys }: Wanted): ReadonlyMap<string, unknown> {
   const values = new Map<string, unknown>();
-  for (const namespace of namespaces) {
-    const entries = Object.entries(data.config[namespace] as object);
-    if (entries.length === 0) throw new MissingSettings(`the namespace ${namespace} has no values`);
+  for (const name of configs) {
+    const entries = Object.entries(data.config[name] as object);
+    if (entries.length === 0) throw new MissingSettings(`the configuration ${name} has no values`);
     for (const [key, value] of entries) values.set(key, value);
   }
   const missing = fileKeys.find((key) => !values.has(key));

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import * as z from "zod";
 import { type FullClient, bytes, connectAll, json, readConfig, text } from "../../../client/all.ts";
 import { jsonOf } from "../../../console/parts/recipes/yaml-conversion.ts";
-import { allOf, valuesIn } from "../../../console/parts/recipes/namespace-values.ts";
+import { allOf, valuesIn } from "../../../console/parts/recipes/config-values.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { config } from "../../../client/hono/config.ts";
 import { type Data, readSources } from "../../../runtime-node/cli/render/sources.ts";
@@ -102,7 +102,7 @@ describe.each(Object.entries(WRITERS))("values from %s, beside a binary one,", (
 
   test("are passed on by run", async () => {
     const data = await dataOf(name);
-    const wanted = { namespaces: [name], fileKeys: [], environment: {} };
+    const wanted = { configs: [name], fileKeys: [], environment: {} };
     const variables = SAMPLES.map(([key, typed, value]) => [key.toUpperCase(), typeof value === "string" ? value : typed]);
     expect(settingsFor(data, wanted).variables).toEqual(Object.fromEntries(variables));
     expect(settingsFor(data, { ...wanted, fileKeys: ["binary"] }).files).toEqual({ BINARY_FILE: BINARY });

@@ -15,7 +15,7 @@ afterEach(() => store[Symbol.asyncDispose]());
 
 const limits = json(z.object({ max: z.number() }));
 
-describe("a configuration namespace", () => {
+describe("a configuration", () => {
   test("has typed values, which can be published at an expected revision", async () => {
     const app = q.config("app", limits);
     const first = await store.run(app.set("mail", { max: 1 }, { ifRevision: 0 }));
@@ -90,7 +90,7 @@ describe("a configuration namespace", () => {
     expect(first).toBeLessThan(removed);
   });
 
-  test("accepts any JSON without a type, checks the schema of the namespace, and can be cached locally", async () => {
+  test("accepts any JSON without a type, checks the schema of the configuration, and can be cached locally", async () => {
     await store.run(setConfigSchema(q, "app", { type: "object", properties: { port: { type: "integer" } } }));
     const app = q.config("app");
     await expect(store.run(app.set("port", "x"))).rejects.toMatchObject({ reason: "schemaFailed" });

@@ -185,7 +185,7 @@ describe("after the store has lost its data", () => {
   test("the settings of quorate run follow, and with them the sources of quorate render", async () => {
     const { q, fresh, signal, lose } = await replaceableStore();
     await q.config("shop").set("BANNER", "old");
-    const settings = new LatestSettings(q, { namespaces: ["shop"], fileKeys: [], environment: {} }, signal, () => {});
+    const settings = new LatestSettings(q, { configs: ["shop"], fileKeys: [], environment: {} }, signal, () => {});
     const old = await settings.otherThan(undefined);
     await fresh.config("shop").set("BANNER", "new");
     lose();

@@ -58,7 +58,7 @@ export function sourcesOf(kinds: readonly RecipeEventKind[], name: string | unde
   return all.filter((prefix) => !all.some((other) => other !== prefix && prefix.startsWith(other)));
 }
 
-/** Consumers use the values of a namespace, and not its schema. */
+/** Consumers use the values of a configuration, and not its schema. */
 const isSchema = ({ key }: KeyValue): boolean => key.endsWith("/.schema");
 
 /** Configuration: values published together form one event. */

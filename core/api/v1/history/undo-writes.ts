@@ -41,7 +41,7 @@ export function transactionsOf<W extends UndoWrite>(writes: readonly W[], bytesM
 }
 
 /**
- * Validates the config values to restore as if they were published. A schema that is restored too is not applied, because the namespace
+ * Validates the config values to restore as if they were published. A schema that is restored too is not applied, because the configuration
  * then returns to a state that it had.
  * @param revisions of the state to restore, and of the current one
  * @throws QuorateError `schemaFailed`
@@ -53,11 +53,11 @@ export async function checkSchemas(
 ): Promise<void> {
   const restored = new Set(writes.map(({ key }) => key));
   for (const key of restored) {
-    const namespace = nameOfKey("config", key);
-    if (namespace === undefined || !isName(namespace) || restored.has(schemaKey(namespace))) continue;
+    const config = nameOfKey("config", key);
+    if (config === undefined || !isName(config) || restored.has(schemaKey(config))) continue;
     await call.services.scheduler.pause();
-    const name = keyIn(configPrefix(namespace), key);
-    const [schema, former] = [keyAt(call, schemaKey(namespace), revisions.now), keyAt(call, key, revisions.since)];
+    const name = keyIn(configPrefix(config), key);
+    const [schema, former] = [keyAt(call, schemaKey(config), revisions.now), keyAt(call, key, revisions.since)];
     if (name === undefined || schema === undefined || former === undefined) continue;
     await withSchemaCheck(call.services.schemas, (check) => checkValues(schemaIn(schema), [{ key: name, value: former.value }], check));
   }

@@ -10,7 +10,7 @@ import { CHANGES_MAX } from "../../../../core/recipes/config/limits.ts";
 import { isHistoryGone, readUnder } from "../../../../core/recipes/follow.ts";
 
 interface Publication {
-  readonly namespace: string;
+  readonly name: string;
   readonly before: ConfigSnapshot;
   readonly wanted: ReadonlyMap<string, Bytes | null>;
   /** The wanted values that differ. */
@@ -19,9 +19,9 @@ interface Publication {
 
 /** Returns writes of the wanted values that readers may hold back. Each requires that its key is still as it was read. */
 export async function findHeldBack(context: RecipeContext, publication: Publication): Promise<ConfigChange[]> {
-  const { namespace, before, wanted, changes } = publication;
+  const { name, before, wanted, changes } = publication;
   const changed = new Set(changes.map(({ key }) => key));
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   const { kvs } = await readUnder(context, prefix);
   // A key's first value is never held back.
   const replaced = new Set(kvs.filter(({ version }) => version > 1).map(({ key }) => keyIn(prefix, key)));
@@ -31,7 +31,7 @@ export async function findHeldBack(context: RecipeContext, publication: Publicat
   const leftOut = new Set([...before.entries].filter(([key]) => !wanted.has(key)).map(([, { revision }]) => revision));
   // A deletion shows only in the history, which takes two reads for each revision.
   const newest = unchanged.reduce((most, [, { revision }]) => Math.max(most, revision), 0);
-  if (!leftOut.has(newest) && (await deletedAt(context, namespace, newest)).some((key) => !wanted.has(key))) leftOut.add(newest);
+  if (!leftOut.has(newest) && (await deletedAt(context, name, newest)).some((key) => !wanted.has(key))) leftOut.add(newest);
   return unchanged
     .filter(([, { revision }]) => leftOut.has(revision))
     .slice(0, Math.max(0, CHANGES_MAX - changes.length))
@@ -39,10 +39,10 @@ export async function findHeldBack(context: RecipeContext, publication: Publicat
 }
 
 /** The keys that a publication has deleted; none if the history no longer goes back that far. */
-async function deletedAt(context: RecipeContext, namespace: string, revision: number): Promise<string[]> {
+async function deletedAt(context: RecipeContext, name: string, revision: number): Promise<string[]> {
   try {
-    const earlier = await readConfig(context, namespace, { revision: revision - 1 });
-    const { entries } = await readConfig(context, namespace, { revision });
+    const earlier = await readConfig(context, name, { revision: revision - 1 });
+    const { entries } = await readConfig(context, name, { revision });
     return [...earlier.entries.keys()].filter((key) => !entries.has(key));
   } catch (error) {
     if (isHistoryGone(error)) return [];

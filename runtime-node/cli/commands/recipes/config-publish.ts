@@ -35,8 +35,8 @@ together with a key that is now left out, because readers hold it back if that k
 
 export function publishCommand(): Command {
   const command = newCommand("publish", "publish a YAML, JSON or .env file, or KEY=VALUE arguments, in one revision");
-  command.usage("[options] <namespace> [file] [key=value...]");
-  command.argument("<namespace>", "name of the configuration");
+  command.usage("[options] <name> [file] [key=value...]");
+  command.argument("<name>", "name of the configuration");
   command.argument(
     "<key=value...>",
     "a YAML, JSON or .env file (- is standard input), and values as JSON or plain text (1.10 stays text, because JSON would drop the zero); KEY= deletes the key",
@@ -57,8 +57,8 @@ export function publishCommand(): Command {
           : text,
       ),
   });
-  return onCluster<PublishFlags>(command, (run, [namespace, ...given], flags) =>
-    publish(run, namespace!, given, { ...flags, keysOnly: hidesValues(flags) }).catch((error: unknown) => {
+  return onCluster<PublishFlags>(command, (run, [name, ...given], flags) =>
+    publish(run, name!, given, { ...flags, keysOnly: hidesValues(flags) }).catch((error: unknown) => {
       throw hidesValues(flags) ? redactRefusal(error) : error;
     }),
   );
@@ -71,7 +71,7 @@ function hidesValues({ keysOnly = false, showValues = false }: PublishFlags): bo
 
 async function publish(
   { cluster, print, hintAtNamespaces }: Run,
-  namespace: string,
+  name: string,
   given: readonly string[],
   { dryRun = false, keysOnly = false, format }: PublishFlags,
 ): Promise<void> {
@@ -81,23 +81,22 @@ async function publish(
   if (path === undefined && !dryRun) {
     const revision = await send(
       cluster,
-      namespace,
+      name,
       [...pairs].map(([key, value]) => ({ key, value })),
     );
     return print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });
   }
-  const inFile = path === undefined ? [] : await readFile(path, { namespace, format, keysOnly, store: addressedStore(cluster) });
+  const inFile = path === undefined ? [] : await readFile(path, { name, format, keysOnly, store: addressedStore(cluster) });
   const wanted = new Map([...inFile, ...pairs]);
-  const before = await readConfig(cluster.client(), namespace);
+  const before = await readConfig(cluster.client(), name);
   const changes = changesTo(before, wanted);
   const kept = path === undefined ? [] : [...before.entries.keys()].filter((key) => !wanted.has(key));
   const repeated =
-    path === undefined ? unchangedIn(pairs, changes) : await findHeldBack(cluster.client(), { namespace, before, wanted, changes });
+    path === undefined ? unchangedIn(pairs, changes) : await findHeldBack(cluster.client(), { name, before, wanted, changes });
   const writes = [...changes, ...repeated];
-  if (dryRun) await checkAsStore(cluster, namespace, writes);
-  const publishedAt = dryRun || writes.length === 0 ? undefined : await send(cluster, namespace, writes);
-  if (before.entries.size === 0)
-    printError(`Note: the configuration ${namespace} had no values. If it should, check its name and --endpoints.`);
+  if (dryRun) await checkAsStore(cluster, name, writes);
+  const publishedAt = dryRun || writes.length === 0 ? undefined : await send(cluster, name, writes);
+  if (before.entries.size === 0) printError(`Note: the configuration ${name} had no values. If it should, check its name and --endpoints.`);
   print.show(shownDifference({ before, changes, repeated: repeated.map(({ key }) => key), kept, publishedAt, showsValues: !keysOnly }));
 }
 
@@ -116,7 +115,7 @@ function parseArguments(
   const pairs = new Map<string, Bytes | null>();
   for (const [index, argument] of given.entries()) {
     const refuse = (message: string, withoutText: string): CommandError =>
-      new CommandError(keysOnly ? redacted(`argument ${index + 1} after the namespace ${withoutText}`) : message, EXIT.usage);
+      new CommandError(keysOnly ? redacted(`argument ${index + 1} after the name ${withoutText}`) : message, EXIT.usage);
     const at = argument.indexOf("=");
     // A path such as env=prod/settings.yaml has the form of a pair.
     const mayBePath = at < 0 || /[/\\]/.test(argument);
@@ -148,21 +147,21 @@ async function readFile(path: string, { keysOnly, ...options }: ConfigFileOption
 }
 
 /** Lets a dry run fail for the names and values that the store would refuse. */
-async function checkAsStore(cluster: Cluster, namespace: string, changes: readonly ConfigChange[]): Promise<void> {
+async function checkAsStore(cluster: Cluster, name: string, changes: readonly ConfigChange[]): Promise<void> {
   // The store's limit is higher if its --max-txn-ops is.
   if (changes.length > CHANGES_MAX)
     printError(`warning: ${changes.length} keys change, and by default a store accepts at most ${CHANGES_MAX} at once`);
-  for (const { key } of changes) configKey(namespace, key);
-  const schema = await configSchema(cluster.client(), namespace);
+  for (const { key } of changes) configKey(name, key);
+  const schema = await configSchema(cluster.client(), name);
   if (schema === null) return;
   const { withSchemaCheck } = await import("../../../../core/api/v1/operations/config/schema-checks.ts");
   await withSchemaCheck(undefined, (check) => checkValues(schema, changes, check));
 }
 
-/** Uses the v1 API, since the member checks the schema of the namespace. @returns the revision */
-async function send(cluster: Cluster, namespace: string, changes: readonly ConfigChange[]): Promise<number> {
+/** Uses the v1 API, since the member checks the schema of the configuration. @returns the revision */
+async function send(cluster: Cluster, name: string, changes: readonly ConfigChange[]): Promise<number> {
   try {
-    const path = `/v1/config/${encodeURIComponent(namespace)}`;
+    const path = `/v1/config/${encodeURIComponent(name)}`;
     return (await cluster.v1<{ revision: number }>("PATCH", path, patchOf(changes))).revision;
   } catch (error) {
     if (!isReason(error, "preconditionFailed")) throw withPublicationLimit(error, changes.length);

@@ -9,8 +9,8 @@ import { publishCommand } from "./config-publish.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import type { Shown } from "../../output/printer.ts";
 
-/** Description of the argument `<namespace>`. */
-const NAMESPACE = "name of the configuration";
+/** Description of the argument `<name>`. */
+const NAME = "name of the configuration";
 
 export function command(): Command {
   const group = newCommand("config", "read, publish and watch configuration values", [
@@ -41,34 +41,31 @@ function shown({ entries, revision }: ConfigSnapshot): Shown {
 }
 
 function get(): Command {
-  const command = newCommand("get", "print the values of a configuration").argument("<namespace>", NAMESPACE);
+  const command = newCommand("get", "print the values of a configuration").argument("<name>", NAME);
   command.option("--rev <N>", "the values at this revision (default: the latest)");
-  return onCluster<{ rev?: string }>(command, async ({ cluster, print }, [namespace], { rev }) => {
-    print.show(shown(await readConfig(cluster.client(), namespace!, { revision: rev === undefined ? undefined : wholeOf(rev, "--rev") })));
+  return onCluster<{ rev?: string }>(command, async ({ cluster, print }, [name], { rev }) => {
+    print.show(shown(await readConfig(cluster.client(), name!, { revision: rev === undefined ? undefined : wholeOf(rev, "--rev") })));
   });
 }
 
 function rollBack(): Command {
   const command = newCommand("rollback", "publish the values of an earlier revision again")
-    .argument("<namespace>", NAMESPACE)
+    .argument("<name>", NAME)
     .argument("<revision>", "revision whose values to restore");
-  return onCluster(command, async ({ cluster, print, hintAtNamespaces }, [namespace, to]) => {
+  return onCluster(command, async ({ cluster, print, hintAtNamespaces }, [name, to]) => {
     hintAtNamespaces();
-    const path = `/v1/config/${encodeURIComponent(namespace!)}/rollback`;
+    const path = `/v1/config/${encodeURIComponent(name!)}/rollback`;
     const { revision } = await cluster.v1<{ revision: number }>("POST", path, { to: wholeOf(to!, "the revision") });
     print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });
   });
 }
 
 function watch(): Command {
-  return onCluster(
-    newCommand("watch", "print the values now and after each change").argument("<namespace>", NAMESPACE),
-    async (run, [namespace]) => {
-      printOutages();
-      for await (const step of subscribeConfig(run.cluster.client(), namespace!, { signal: shutdownSignal() })) {
-        run.print.show(shown(step));
-        if (run.print.format === "simple") run.print.write("\n");
-      }
-    },
-  );
+  return onCluster(newCommand("watch", "print the values now and after each change").argument("<name>", NAME), async (run, [name]) => {
+    printOutages();
+    for await (const step of subscribeConfig(run.cluster.client(), name!, { signal: shutdownSignal() })) {
+      run.print.show(shown(step));
+      if (run.print.format === "simple") run.print.write("\n");
+    }
+  });
 }

@@ -51,7 +51,7 @@ export function command(): Command {
     "run --config app --at-once 1 -- ./server                        # instances restart one after the other",
   ]);
   syntax.argument("[command...]", "after --: program to run");
-  syntax.option("--config <NAMESPACE>", "name of the configuration; can be repeated, and later ones take precedence", collect);
+  syntax.option("--config <NAME>", "name of the configuration; can be repeated, and later ones take precedence", collect);
   syntax.option("--file <KEY>", "pass this value as a file; can be repeated", collect);
   syntax.option("--override <VARIABLE>", "let the configuration replace this variable if it is set already; can be repeated", collect);
   syntax.option("--keep <VARIABLE>", "keep this variable if it is set already, and ignore its configuration; can be repeated", collect);
@@ -65,9 +65,9 @@ export function command(): Command {
     syntax,
     async ({ cluster, hintAtNamespaces }, _, flags) => {
       const { behind: program = [] } = splitArguments(process.argv, syntax.args);
-      const { config: namespaces = [], file: fileKeys = [], override: overridden = [], keep: kept = [] } = flags;
-      if (namespaces.length === 0 || program.length === 0)
-        throw new CommandError("a namespace and a program are needed: quorate run --config NAMESPACE -- COMMAND", EXIT.usage);
+      const { config: configs = [], file: fileKeys = [], override: overridden = [], keep: kept = [] } = flags;
+      if (configs.length === 0 || program.length === 0)
+        throw new CommandError("a configuration and a program are needed: quorate run --config NAME -- COMMAND", EXIT.usage);
       const both = kept.find((name) => overridden.includes(name));
       if (both !== undefined) throw new CommandError(`--override and --keep both name ${both}; choose one`, EXIT.usage);
       const [steadyMs, graceMs] = [durationOf(flags.steady, "--steady"), durationOf(flags.grace, "--grace")];
@@ -78,8 +78,8 @@ export function command(): Command {
       const signal = shutdownSignal(SHUTDOWN_SIGNALS);
       printOutages(() => cluster.hasResponded);
       const context = cluster.client();
-      const acquirePermit = await restartSemaphore(context, namespaces, flags.atOnce);
-      const wanted = { namespaces, fileKeys, environment: process.env, overridden, kept };
+      const acquirePermit = await restartSemaphore(context, configs, flags.atOnce);
+      const wanted = { configs, fileKeys, environment: process.env, overridden, kept };
       const latest = new LatestSettings(context, wanted, signal, printError, hintAtNamespaces);
       const directory = mkdtempSync(join(process.env["XDG_RUNTIME_DIR"] ?? tmpdir(), "quorate-run-"));
       try {
@@ -114,10 +114,10 @@ function signalOf(name: string | undefined): NodeJS.Signals | undefined {
 /** Waits for a permit to restart this instance. */
 type AcquirePermit = (signal: AbortSignal) => Promise<Hold | undefined>;
 
-async function restartSemaphore(context: RecipeContext, namespaces: readonly string[], atOnce: string | undefined): Promise<AcquirePermit> {
+async function restartSemaphore(context: RecipeContext, configs: readonly string[], atOnce: string | undefined): Promise<AcquirePermit> {
   if (atOnce === undefined) return () => Promise.resolve(undefined);
   const limit = wholeOf(atOnce, "--at-once");
-  const name = `run ${namespaces.join(" ")}`;
+  const name = `run ${configs.join(" ")}`;
   await setSemaphoreLimit(context, name, limit);
   return (signal) => acquirePermits(context, name, { signal });
 }

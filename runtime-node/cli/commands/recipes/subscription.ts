@@ -53,7 +53,7 @@ Declaring the same subscription again changes nothing.`,
     .option("--from-prefix <TEXT>", "changes and expiry of the keys that start with this text")
     .option("--from-topic <NAME>", "events of this topic")
     .option("--from-service <NAME>", "instances of this service that go up or down")
-    .option("--from-config <NAMESPACE>", "changes of this configuration")
+    .option("--from-config <NAME>", "changes of this configuration")
     .option("--from-election <NAME>", "changes of the leader of this election")
     .option("--from-dead <QUEUE>", "messages of this queue that become dead letters")
     .option("--queue <NAME>", "queue for the messages (default: the name of the subscription)");

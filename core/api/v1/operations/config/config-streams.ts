@@ -16,7 +16,7 @@ import type { ServerEvent } from "../../framework/waiting.ts";
 
 /** What a stream follows, and until when. */
 export interface ConfigStream extends ListReader {
-  readonly namespace: string;
+  readonly name: string;
 }
 
 /**
@@ -29,14 +29,14 @@ export async function* configEvents(
   after: number | undefined,
   watched: Pick<Store, "watch">,
 ): AsyncGenerator<ServerEvent, void, void> {
-  const { context, namespace, signal } = stream;
-  const prefix = configPrefix(namespace);
+  const { context, name, signal } = stream;
+  const prefix = configPrefix(name);
   let known = after !== undefined && (await isInHistory(stream, after)) ? after : undefined;
-  for (let name = after === undefined ? "snapshot" : "reset"; !signal.aborted; [name, known] = ["reset", undefined]) {
+  for (let event = after === undefined ? "snapshot" : "reset"; !signal.aborted; [event, known] = ["reset", undefined]) {
     if (known === undefined) {
       const { revision, listing } = await read(stream);
       known = revision;
-      yield { event: name, id: revision, data: listing };
+      yield { event, id: revision, data: listing };
     }
     try {
       for await (const batch of watched.watch({ ...keysUnder(prefix), startRevision: known + 1, signal })) {
@@ -55,8 +55,8 @@ export async function* configEvents(
 
 /** Yields all values, and does so again if they have changed by the time that the reader is ready for more. */
 export async function* newestConfigEvents(stream: ConfigStream): AsyncGenerator<ServerEvent, void, void> {
-  const { context, namespace, signal } = stream;
-  const prefix = configPrefix(namespace);
+  const { context, name, signal } = stream;
+  const prefix = configPrefix(name);
   let sent: { readonly etag: string; readonly revision: number } | undefined;
   const newest = async function* (): AsyncGenerator<ServerEvent, void, void> {
     const event = sent === undefined ? "snapshot" : "reset";
@@ -82,22 +82,22 @@ const withoutDeadline = (signal: AbortSignal): { signal: AbortSignal; until: num
 
 /** @param known the ETag of the values that were sent last */
 function read(stream: ConfigStream, known?: string): Promise<CurrentList> {
-  const { context, namespace } = stream;
+  const { context, name } = stream;
   return currentList(
     stream,
     {
-      prefixes: [configPrefix(namespace)],
+      prefixes: [configPrefix(name)],
       hasChecksum: true,
-      read: (options) => readConfig(context, namespace, options),
+      read: (options) => readConfig(context, name, options),
       toJson: (snapshot) => snapshotToJson(context, snapshot),
     },
     { known, until: Infinity },
   );
 }
 
-async function isInHistory({ context, namespace, signal }: ConfigStream, revision: number): Promise<boolean> {
+async function isInHistory({ context, name, signal }: ConfigStream, revision: number): Promise<boolean> {
   try {
-    await readKeys(context, readOf(oneKey(configPrefix(namespace)), { revision }), withoutDeadline(signal));
+    await readKeys(context, readOf(oneKey(configPrefix(name)), { revision }), withoutDeadline(signal));
     return revision > 0;
   } catch (error) {
     if (!isHistoryGone(error)) throw error;

@@ -37,8 +37,8 @@ import { eventStream, lastEventId, wantsEvents } from "../../framework/waiting.t
 import { base64Field } from "../../framework/wire.ts";
 import { GROUPS } from "../operation-groups.ts";
 
-const params = z.object({ namespace: nameParam });
-const keyParams = z.object({ namespace: nameParam, key: nameParam });
+const params = z.object({ name: nameParam });
+const keyParams = z.object({ name: nameParam, key: nameParam });
 const publishedOut = z.object({ revision: z.int() });
 
 const valuesOut = {
@@ -69,15 +69,12 @@ function conditionIn(headers: z.output<typeof matchHeaders>): ConfigChange["ifRe
 
 type Publishing = Call<z.output<typeof params>, unknown, { readonly "idempotency-key"?: string | undefined }>;
 
-function publish(
-  { params: { namespace }, headers, context, signal, services }: Publishing,
-  changes: readonly ConfigChange[],
-): Promise<AsOf> {
+function publish({ params: { name }, headers, context, signal, services }: Publishing, changes: readonly ConfigChange[]): Promise<AsOf> {
   const options = { idempotencyKey: headers["idempotency-key"], signal };
-  return withSchemaCheck(services.schemas, (check) => publishConfig(context, namespace, changes, { ...options, check }));
+  return withSchemaCheck(services.schemas, (check) => publishConfig(context, name, changes, { ...options, check }));
 }
 
-const put = operation("PUT", "/v1/config/{namespace}/{key}", () => ({
+const put = operation("PUT", "/v1/config/{name}/{key}", () => ({
   group: GROUPS.config,
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -99,7 +96,7 @@ const put = operation("PUT", "/v1/config/{namespace}/{key}", () => ({
   replay: (_, { revision }) => json(200, { revision }, revision, { etag: etagOf(revision) }),
 }));
 
-const remove = operation("DELETE", "/v1/config/{namespace}/{key}", () => ({
+const remove = operation("DELETE", "/v1/config/{name}/{key}", () => ({
   group: GROUPS.config,
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -114,7 +111,7 @@ const remove = operation("DELETE", "/v1/config/{namespace}/{key}", () => ({
   replay: (_, { revision }) => empty(204, revision),
 }));
 
-const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
+const patch = operation("PATCH", "/v1/config/{name}", () => ({
   group: GROUPS.config,
   repeat: "note",
   recordsReply: "forRequestIds",
@@ -159,7 +156,7 @@ const patch = operation("PATCH", "/v1/config/{namespace}", () => ({
   replay: (_, { revision }) => json(200, { revision }, revision),
 }));
 
-const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
+const get = operation("GET", "/v1/config/{name}/{key}", () => ({
   group: GROUPS.config,
   summary: "Returns a value, current or at an earlier revision.",
   params: keyParams,
@@ -167,8 +164,8 @@ const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
     revision: revisionParam.optional().describe("The value at this revision. Returns 410 if that history has been compacted."),
   }),
   replies: { 200: { description: "The value.", schema: z.unknown(), bytes: true, headers: { etag: "Revision of the last change." } } },
-  handle: async ({ params: { namespace, key }, query, context, signal }) => {
-    const { entry, revision } = await readConfigEntry(context, namespace, key, { revision: query.revision, signal });
+  handle: async ({ params: { name, key }, query, context, signal }) => {
+    const { entry, revision } = await readConfigEntry(context, name, key, { revision: query.revision, signal });
     if (entry === undefined) throw errKeyAbsent();
     const text = plainTextOf(entry.value);
     const isInJson = text !== undefined && (await inSlices(context.host, entry.value.length / ENTRY_BYTES, isJson(text)));
@@ -177,7 +174,7 @@ const get = operation("GET", "/v1/config/{namespace}/{key}", () => ({
   },
 }));
 
-const list = operation("GET", "/v1/config/{namespace}", () => ({
+const list = operation("GET", "/v1/config/{name}", () => ({
   group: GROUPS.config,
   summary: "Returns all values of a configuration as of one revision.",
   description:
@@ -205,7 +202,7 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
   handle: async (call) => {
     const {
       context,
-      params: { namespace },
+      params: { name },
       query,
       request,
       services,
@@ -217,7 +214,7 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
       return eventStream(
         services,
         (until) => {
-          const stream = { context, services, namespace, signal: until };
+          const stream = { context, services, name, signal: until };
           return query.conflate
             ? newestConfigEvents(stream)
             : configEvents(stream, after, sharedStore(progress.watching.store, context.host));
@@ -226,19 +223,19 @@ const list = operation("GET", "/v1/config/{namespace}", () => ({
       );
     }
     if (query.revision !== undefined) {
-      const then = await readPastConfig(context, namespace, { revision: query.revision, signal });
+      const then = await readPastConfig(context, name, { revision: query.revision, signal });
       return listJson(call, await snapshotToJson(context, then), then.revision, { etag: then.etag });
     }
     return listReply(call, {
-      prefix: configPrefix(namespace),
+      prefix: configPrefix(name),
       hasChecksum: true,
-      read: (options) => readConfig(context, namespace, options),
+      read: (options) => readConfig(context, name, options),
       toJson: (snapshot) => snapshotToJson(context, snapshot),
     });
   },
 }));
 
-const SCHEMA_PATH = "/v1/config/{namespace}/.schema";
+const SCHEMA_PATH = "/v1/config/{name}/.schema";
 
 const putSchema = operation("PUT", SCHEMA_PATH, () => ({
   group: GROUPS.config,
@@ -248,8 +245,8 @@ const putSchema = operation("PUT", SCHEMA_PATH, () => ({
   params,
   body: objectField,
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
-  handle: async ({ params: { namespace }, body, context, signal }) => {
-    const { revision } = await setConfigSchema(context, namespace, body, { signal });
+  handle: async ({ params: { name }, body, context, signal }) => {
+    const { revision } = await setConfigSchema(context, name, body, { signal });
     return json(200, { revision }, revision);
   },
   replay: (_, recorded) => json(200, { revision: declaredAt(recorded) }, recorded.revision),
@@ -260,8 +257,8 @@ const getSchema = operation("GET", SCHEMA_PATH, () => ({
   summary: "Returns the JSON Schema of a configuration.",
   params,
   replies: { 200: { description: "The schema.", schema: z.record(z.string(), z.unknown()) } },
-  handle: async ({ params: { namespace }, context, signal }) => {
-    const schema = await configSchema(context, namespace, { signal });
+  handle: async ({ params: { name }, context, signal }) => {
+    const schema = await configSchema(context, name, { signal });
     if (schema === null) throw errKeyAbsent();
     return json(200, schema);
   },
@@ -272,14 +269,14 @@ const removeSchema = operation("DELETE", SCHEMA_PATH, () => ({
   summary: "Removes the schema of a configuration.",
   params,
   replies: { 204: { description: "The configuration has no schema." } },
-  handle: async ({ params: { namespace }, context, signal }) => {
-    const { revision } = await setConfigSchema(context, namespace, null, { signal });
+  handle: async ({ params: { name }, context, signal }) => {
+    const { revision } = await setConfigSchema(context, name, null, { signal });
     return empty(204, revision);
   },
   replay: (_, { revision }) => empty(204, revision),
 }));
 
-const rollBack = operation("POST", "/v1/config/{namespace}/rollback", () => ({
+const rollBack = operation("POST", "/v1/config/{name}/rollback", () => ({
   group: GROUPS.config,
   repeat: "note",
   recordsReply: "always",
@@ -299,15 +296,15 @@ const rollBack = operation("POST", "/v1/config/{namespace}/rollback", () => ({
       schema: z.object({ revision: z.int(), changed: z.array(z.string()).describe("Keys whose values have changed.") }),
     },
   },
-  handle: async ({ params: { namespace }, headers, body, context, signal, services }) => {
+  handle: async ({ params: { name }, headers, body, context, signal, services }) => {
     const options = { idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, signal };
     const { revision, changed } = await withSchemaCheck(services.schemas, (check) =>
-      rollBackConfig(context, namespace, body.to, { ...options, check }),
+      rollBackConfig(context, name, body.to, { ...options, check }),
     );
     return json(200, { revision, changed }, revision);
   },
-  replay: async ({ params: { namespace }, context }, { note, revision }) =>
-    json(200, { revision, changed: await rolledBackKeys(context, namespace, note, revision) }, revision),
+  replay: async ({ params: { name }, context }, { note, revision }) =>
+    json(200, { revision, changed: await rolledBackKeys(context, name, note, revision) }, revision),
 }));
 
 const rolloutOut = z.object({
@@ -316,7 +313,7 @@ const rolloutOut = z.object({
   done: z.boolean(),
 });
 
-const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
+const rollout = operation("GET", "/v1/config/{name}/rollout", () => ({
   group: GROUPS.config,
   summary: "Shows which consumer uses which revision.",
   description:
@@ -337,26 +334,26 @@ const rollout = operation("GET", "/v1/config/{namespace}/rollout", () => ({
   replies: { 200: { description: "The current state.", schema: rolloutOut } },
   handle: async (call) => {
     const { query, request, context, services, signal } = call;
-    const { namespace } = call.params;
-    const target = query.revision ?? (await lastChange(call, namespace));
+    const { name } = call.params;
+    const target = query.revision ?? (await lastChange(call, name));
     const atLeast = query.quorum === "all" ? undefined : query.quorum;
     const { wait = 0 } = query;
-    const found = wait === 0 ? null : await whenRolledOut(context, namespace, target, { wait: withUnit(wait), atLeast, signal });
-    const now: Rollout = found ?? (await configRollout(context, namespace, { signal }));
+    const found = wait === 0 ? null : await whenRolledOut(context, name, target, { wait: withUnit(wait), atLeast, signal });
+    const now: Rollout = found ?? (await configRollout(context, name, { signal }));
     const body = { target, consumers: now.consumers, done: isRolledOut(now, target, atLeast) };
     return listJson({ request, services }, new Listing(body, 2), now.revision, { "cache-control": "no-store" });
   },
 }));
 
-const acknowledge = operation("PUT", "/v1/config/{namespace}/rollout/{consumer}", () => ({
+const acknowledge = operation("PUT", "/v1/config/{name}/rollout/{consumer}", () => ({
   group: GROUPS.config,
   summary: "Reports which revision a consumer uses. It never goes back.",
-  params: z.object({ namespace: nameParam, consumer: nameParam }),
+  params: z.object({ name: nameParam, consumer: nameParam }),
   query: z.object({ ttl: ttlParam.describe("Time without a report after which the consumer no longer counts. Default: 1m.") }),
   body: z.strictObject({ revision: z.int().min(1) }),
   replies: { 204: { description: "The report is stored." } },
-  handle: async ({ params: { namespace, consumer }, query, body, context, signal }) => {
-    await acknowledgeConfig(context, namespace, consumer, body.revision, { ttl: query.ttl, signal });
+  handle: async ({ params: { name, consumer }, query, body, context, signal }) => {
+    await acknowledgeConfig(context, name, consumer, body.revision, { ttl: query.ttl, signal });
     return empty(204);
   },
   replay: () => empty(204),

@@ -17,11 +17,11 @@ interface Scan {
 const scans: LastSeen<Scan> = new WeakMap();
 
 /** The revision at which a value was last published or deleted; 0 if none was. A compacted deletion may be unknown. */
-export async function lastChange(call: Call, namespace: string): Promise<number> {
+export async function lastChange(call: Call, name: string): Promise<number> {
   const { context, signal } = call;
-  const prefix = configPrefix(namespace);
+  const prefix = configPrefix(name);
   const cached = scans.get(context.host)?.get(prefix);
-  const { entries, etag, revision: readAt } = await readConfig(context, namespace, { signal });
+  const { entries, etag, revision: readAt } = await readConfig(context, name, { signal });
   const lastPut = [...entries.values()].reduce((last, entry) => Math.max(last, entry.revision), 0);
   const isCacheValid = cached?.etag === etag && cached.revision <= readAt;
   const known = isCacheValid ? cached : { revision: lastPut, changedAt: lastPut };

@@ -1,10 +1,10 @@
-/** The values of a configuration namespace, read from its keys. */
+/** The values of a configuration, read from its keys. */
 import { nameOfSegment } from "../../../core/recipes/names.ts";
 import { shown, decodeIfUtf8 } from "../../key-value.ts";
 import { isJson, spacedJson } from "../format.ts";
 import type { StoredKey } from "../keys/use-keys.ts";
 
-export interface NamespaceValue {
+export interface ConfigEntry {
   readonly key: string;
   /** As it is stored. JSON, unless another program wrote it. */
   readonly text: string;
@@ -14,7 +14,7 @@ export interface NamespaceValue {
 }
 
 /** Reads the stored text, because the JSON of the API rounds large numbers. */
-export function valuesIn(prefix: string, keys: readonly Pick<StoredKey, "key" | "value" | "revision">[]): NamespaceValue[] {
+export function valuesIn(prefix: string, keys: readonly Pick<StoredKey, "key" | "value" | "revision">[]): ConfigEntry[] {
   return keys.flatMap(({ key, value, revision }) => {
     const name = nameIn(prefix, key);
     if (name === undefined) return [];
@@ -30,8 +30,8 @@ export function nameIn(prefix: string, key: string): string | undefined {
   return segment === ".schema" || segment.includes("/") ? undefined : nameOfSegment(segment);
 }
 
-/** A whole namespace as JSON, to compare two states of it. */
-export const allOf = (values: readonly NamespaceValue[]): string =>
+/** A whole configuration as JSON, to compare two states of it. */
+export const allOf = (values: readonly ConfigEntry[]): string =>
   spacedJson(
     `{${values.map(({ key, text, isJson: isValid }) => `${JSON.stringify(key)}:${isValid ? text : JSON.stringify(text)}`).join()}}`,
   );
