@@ -12,7 +12,7 @@ let server: RunningServer;
 
 beforeAll(async () => {
   const flags = { "listen-client-urls": "http://127.0.0.1:0", "data-dir": directory, namespaces: "*", "namespace-quota-bytes": "1000000" };
-  server = await startServer(readSettings({ ...flags, "enable-v2": "true" }, {}), logger);
+  server = await startServer(readSettings({ ...flags, "enable-v2": "true" }, {}), { logger });
   await server.serving;
 });
 afterAll(() => server.close());

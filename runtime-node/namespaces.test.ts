@@ -31,7 +31,7 @@ let url: string;
 
 async function start(flags: Record<string, string> = {}, name = "data"): Promise<RunningServer> {
   const all = { "listen-client-urls": "http://127.0.0.1:0", "data-dir": join(directory, name), ...flags };
-  const started = await startServer(readSettings(all, {}), createLogger("fatal", false));
+  const started = await startServer(readSettings(all, {}), { logger: createLogger("fatal", false) });
   await started.serving;
   return started;
 }

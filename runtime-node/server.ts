@@ -70,18 +70,12 @@ export interface RunningServer {
 /**
  * Starts a member. With the setting `join` and no data, it first waits until the cluster has added it.
  * @param given omitted settings have their defaults. With `"listen-client-urls": []`, no client port is opened
- * @param options or just a logger
  * @throws ConfigError for invalid settings or options, unusable certificates or the data directory of an etcd, QuorateError `damaged`,
  *   `locked` and others of the storage, or the system's error if it cannot listen on an address. Nothing is left running then.
  */
-export async function startServer(given: Partial<Settings>, options: ServerOptions | Logger = {}): Promise<RunningServer> {
+export async function startServer(given: Partial<Settings>, options: ServerOptions = {}): Promise<RunningServer> {
   if (typeof options === "function") throw new ConfigError("the options must be an object, such as { middleware: [handler] }");
-  const {
-    logger = createLogger("warn", false),
-    rootPassword,
-    jobsAfter,
-    ...appOptions
-  }: ServerOptions = "warn" in options ? { logger: options } : options;
+  const { logger = createLogger("warn", false), rootPassword, jobsAfter, ...appOptions } = options;
   checkArguments(given, appOptions);
   const settings = settingsOf(given);
   useFastBytes();

@@ -16,7 +16,7 @@ afterEach(() => Promise.all(servers.splice(0).map((server) => server.close())));
 
 async function start(urls: readonly string[], more: Parameters<typeof startServer>[0] = {}): Promise<RunningServer> {
   const settings = { "data-dir": tempDir("socket"), "listen-client-urls": [...urls], ...more };
-  const server = await startServer(settings, createLogger("fatal", false));
+  const server = await startServer(settings, { logger: createLogger("fatal", false) });
   servers.push(server);
   await server.serving;
   return server;

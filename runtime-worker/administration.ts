@@ -124,7 +124,5 @@ export async function administer(change: NamespaceChange | null, administered: A
   }
   audit({ ...operation, revision: change.op === "delete" ? revision : store.revision });
   if (change.op === "delete") return Response.json({ name, revision } satisfies DeletedNamespace);
-  // Release 0.2 wrote this record, and alerts may look for it.
-  if (typeof change.limits.quotaBytes === "number") audit({ operation: "quota", subject: String(change.limits.quotaBytes) });
   return administer(null, administered);
 }

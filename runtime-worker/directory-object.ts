@@ -29,7 +29,6 @@ export async function askForWakeUp(
   { name, resetMs }: { readonly name: string; readonly resetMs: number },
 ): Promise<void> {
   const reply = await fetchDirectory(env, settings, new Request(`https://directory/${name}?wakeUp=${resetMs}`, { method: "POST" }));
-  // A release before 0.10 ignores the request, and responds with 200.
   if (reply.status !== 204) throw new Error(`the directory answered with status ${reply.status}`);
 }
 

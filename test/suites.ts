@@ -26,7 +26,7 @@ const EXHAUSTIVE_STORAGE_TESTS = [
 /** The files of the matrix suite. Each comment names the tests that cover the same ground in CI. */
 const REPETITIONS = [
   // upgrade/{rolling,jobs,worker-mixed} with the newest release, and upgrade/stored-data
-  "test/upgrade/{clients,snapshots,worker}.test.ts",
+  "test/upgrade/worker.test.ts",
   // simulation/simulation, sdk/{sdk,failed-calls}, recipes/{each-await,members,queue-schedule} and cluster/each-request
   "test/simulation/{explore,recipes/schedule,recipes/cluster-schedule,sdk/on-release}.test.ts",
   // file-storage/recovery, simulation/log/log-run and cluster/damage
@@ -52,7 +52,7 @@ const REPETITIONS = [
 export const HAS_MATRIX_CASES: readonly string[] = [
   "test/deploy/recovery.test.ts",
   ...["conformance", "members"].map((name) => `test/runtimes/${name}.test.ts`),
-  ...["jobs", "rolling"].map((name) => `test/upgrade/${name}.test.ts`),
+  "test/upgrade/rolling.test.ts",
 ];
 
 /** A file belongs to the suite of the first rule that matches it. */

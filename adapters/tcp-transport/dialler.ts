@@ -5,7 +5,7 @@ import type { NodeId } from "../../core/raft/types.ts";
 import type { Start } from "../../core/replica/log-storage-port.ts";
 import { NO_ANSWER, type PeerAddress, type PeerRefusal, type TransportHost } from "../../core/replica/transport-port.ts";
 import { errNotSent } from "./calls.ts";
-import { HANDSHAKE_MS_MAX, type Hello, Refusal, Welcome } from "./handshake.ts";
+import { HANDSHAKE_MS_MAX, type Hello, PROTOCOL, Refusal, Welcome } from "./handshake.ts";
 import { Link, type LinkEvents } from "./link.ts";
 import type { RefusedConnection } from "./listener.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
@@ -18,6 +18,7 @@ export interface Self {
   readonly boot: number;
   readonly diskId: string;
   readonly rules: number;
+  readonly protocol: number;
   readonly starts?: Start[];
   readonly amnesiac?: boolean;
 }
@@ -41,7 +42,7 @@ export type Purpose = Pick<Hello, "purpose" | "snapshot" | "offset">;
 export const ANY_MEMBER: NodeId = "0";
 
 /** Identity of a process that does not belong to a cluster yet. */
-export const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: LATEST_STATE_VERSION };
+export const NON_MEMBER: Self = { clusterId: "0", from: "0", boot: 0, diskId: "0", rules: LATEST_STATE_VERSION, protocol: PROTOCOL };
 
 /** All addresses of a member refuse connections: its host is up, but the process is not running. */
 export class ConnectionRefusedError extends Error {

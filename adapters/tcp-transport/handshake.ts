@@ -6,10 +6,13 @@ import * as z from "zod/mini";
 
 const decimal = z.string().check(z.regex(/^\d{1,20}$/));
 
-/** The latest starts recorded on the sender's disk: see `PeerClaim`. Releases before 0.2 neither send nor read them. */
+/** The latest starts recorded on the sender's disk: see `PeerClaim`. */
 const starts = z.optional(
   z.array(z.object({ boot: z.int().check(z.nonnegative()), id: z.int().check(z.nonnegative()) })).check(z.maxLength(64)),
 );
+
+/** The revision of the protocol between members. Releases up to 0.10 send none: see release-check.ts. */
+export const PROTOCOL = 2;
 
 /**
  * First frame of the connecting member. The purpose `greeting` needs no membership: a joining member uses it to request the member list.
@@ -25,8 +28,9 @@ export const Hello = z.object({
   boot: z.int().check(z.nonnegative()),
   /** ID of the sender's storage. A different ID than before means that the member has lost its acknowledged data. */
   diskId: z.optional(decimal),
-  /** The highest state-machine version that the sender supports. Absent in the first release. */
+  /** The highest state-machine version that the sender supports. */
   rules: z.optional(z.int().check(z.nonnegative())),
+  protocol: z.optional(z.int()),
   starts,
   amnesiac: z.optional(z.boolean()),
   /** URLs of the sender, for a member that does not know them yet because its log is behind. */
@@ -45,6 +49,7 @@ export const Welcome = z.object({
   boot: z.int().check(z.nonnegative()),
   diskId: z.optional(decimal),
   rules: z.optional(z.int().check(z.nonnegative())),
+  protocol: z.optional(z.int()),
   starts,
   amnesiac: z.optional(z.boolean()),
   members: z.optional(z.array(z.unknown())),

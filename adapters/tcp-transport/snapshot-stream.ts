@@ -40,9 +40,7 @@ export async function* receiveSnapshot(
   const link = await connect((link) => ({
     value: (value) => {
       const { chunk, at, end, error } = (value ?? {}) as SnapshotFrame;
-      // Builds before 0.1 send no offset and always start at the beginning.
-      if (chunk instanceof Uint8Array && (at ?? arrivedBytes) !== offset + arrivedBytes)
-        failure ??= failed("unexpected offset in the snapshot stream");
+      if (chunk instanceof Uint8Array && at !== offset + arrivedBytes) failure ??= failed("unexpected offset in the snapshot stream");
       else if (chunk instanceof Uint8Array) {
         arrivedBytes += chunk.length;
         arrived.push(chunk);

@@ -1,10 +1,11 @@
 import { crc32 as crc } from "node:zlib";
 import { type AddressInfo, type Socket, connect, createServer } from "node:net";
+import { readFileSync } from "node:fs";
 import { once } from "node:events";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { RecordingHost, transportContract } from "../../test/contract/transport-port.ts";
 import { FrameReader, encodeFrame } from "./frame.ts";
-import { HELLO_BYTES_MAX } from "./handshake.ts";
+import { HELLO_BYTES_MAX, PROTOCOL } from "./handshake.ts";
 import { Link } from "./link.ts";
 import { TcpTransport, type TcpTransportOptions } from "./tcp-transport.ts";
 
@@ -63,7 +64,7 @@ describe("TcpTransport", () => {
     addresses: [{ host: "127.0.0.1", port: 0, secure: true }],
     tls: { current: () => ({}), asClient: () => ({}), requiresCertificate: false, verifiesServer: true, refuse: () => null },
   };
-  const hello = { hello: 1, purpose: "messages", clusterId: "7", from: "2", to: "1", boot: 1 };
+  const hello = { hello: 1, purpose: "messages", clusterId: "7", from: "2", to: "1", boot: 1, protocol: PROTOCOL };
 
   test.each([
     ["text of another protocol", Buffer.from("GET / HTTP/1.1\r\nhost: x\r\n\r\n"), /invalid frame length: \d+ bytes/],
@@ -88,6 +89,52 @@ describe("TcpTransport", () => {
     const one = await start("1");
     await raw(one.transport.ports()[0]!, encodeFrame(greeting));
     expect(one.refused).toEqual([reason]);
+  });
+
+  describe("a peer that names no protocol", () => {
+    /** Connects as such a peer, sends a message and a call at once, and waits for the question about its facts. */
+    async function connectAs(port: number, boot = 1) {
+      const received: { q?: number }[] = [];
+      const link = new Link(connect(port, "127.0.0.1"), { value: (value) => received.push(value as object), closed: () => {} });
+      onTestFinished(() => link.close(undefined));
+      for (const frame of [{ ...hello, boot, protocol: undefined }, { m: "early" }, { q: 9, call: "early" }]) link.send(frame);
+      await expect.poll(() => received.at(-1)).toMatchObject({ call: { facts: true } });
+      return { link, received, answer: (response: object) => link.send({ re: received[1]!.q, ...response }) };
+    }
+    const facts = JSON.parse(readFileSync(new URL("../../test/upgrade/fixtures/member-facts.json", import.meta.url), "utf8")) as object;
+
+    test("is heard, in order, once its facts are those of 0.10", async () => {
+      const one = await start("1");
+      const { link, received, answer } = await connectAs(one.transport.ports()[0]!);
+      expect(one.host.messages).toEqual([]);
+      answer({ ok: facts });
+      link.send({ m: "late" });
+      await expect.poll(() => one.host.messages).toMatchObject([{ message: "early" }, { message: "late" }]);
+      await expect.poll(() => received.at(-1)).toMatchObject({ re: 9 });
+    });
+
+    test.each([
+      ["0.9", { ok: { ...facts, readsRecordOwners: undefined } }],
+      ["0.1", { error: { code: "unavailable", reason: "notLeader", message: "not the leader" } }],
+    ])("is refused until it restarts if it answers like %s", async (_, response) => {
+      const one = await start("1");
+      const port = one.transport.ports()[0]!;
+      const { link, received, answer } = await connectAs(port);
+      answer(response);
+      await expect.poll(() => link.isClosed).toBe(true);
+      const refused = expect.stringContaining("runs a release before 0.10");
+      expect([one.host.messages, received.length, one.refused]).toEqual([[], 2, [refused]]);
+      expect([...new FrameReader().push(await raw(port, encodeFrame(hello)))]).toEqual([{ refused, kind: "stranger" }]);
+      await connectAs(port, 2);
+    });
+
+    test("is asked again if it has failed to answer", async () => {
+      const one = await start("1");
+      const { link, answer } = await connectAs(one.transport.ports()[0]!);
+      answer({ error: { code: "internal", reason: "internal", message: "not started yet" } });
+      await expect.poll(() => link.isClosed).toBe(true);
+      await connectAs(one.transport.ports()[0]!);
+    });
   });
 
   test("sent and received bytes match, whichever side opened the connections", async () => {
@@ -375,13 +422,11 @@ describe("TcpTransport", () => {
     const two = await start("2");
     one.transport.setPeers([two.address()]);
     await expect.poll(() => one.transport.stats()[0]?.connected).toBe(true);
-    // Builds before 0.1 send no offset and always start at the beginning.
     const send = Link.prototype.send;
-    const older = vi.spyOn(Link.prototype, "send").mockImplementation(function (this: Link, value: unknown) {
-      const { at: _, ...frame } = value as { at?: number };
-      return send.call(this, frame);
+    const fromStart = vi.spyOn(Link.prototype, "send").mockImplementation(function (this: Link, value: unknown) {
+      return send.call(this, "chunk" in (value as object) ? { ...(value as object), at: 0 } : value);
     });
-    onTestFinished(() => older.mockRestore());
+    onTestFinished(() => fromStart.mockRestore());
     two.host.readSnapshot = async function* () {
       yield new Uint8Array(10);
     };

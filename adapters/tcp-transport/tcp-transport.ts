@@ -27,10 +27,11 @@ import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts"
 import { type CallResponse, Calls, encodeError, errNotSent } from "./calls.ts";
 import { ANY_MEMBER, Dialler, ConnectionRefusedError, type Self, NON_MEMBER } from "./dialler.ts";
 import { FrameError } from "./frame.ts";
-import { HANDSHAKE_MS_MAX, HELLO_BYTES_MAX, Hello, type Welcome } from "./handshake.ts";
+import { HANDSHAKE_MS_MAX, HELLO_BYTES_MAX, Hello, PROTOCOL, type Welcome } from "./handshake.ts";
 import { Link, type LinkEvents, type PeerTraffic, noTraffic, SILENT_MS_MAX } from "./link.ts";
 import { Listener, type RefusedConnection } from "./listener.ts";
 import type { PeerTls } from "./peer-tls.ts";
+import { ReleaseCheck } from "./release-check.ts";
 import { SNAPSHOT_STALL_MS, receiveSnapshot, sendSnapshot } from "./snapshot-stream.ts";
 
 /**
@@ -118,6 +119,7 @@ export class TcpTransport implements Transport {
    */
   readonly #callers = new Map<NodeId, { readonly link: Link; readonly calls: Calls; readonly address: PeerAddress }>();
   readonly #stopping = new AbortController();
+  readonly #releases = new ReleaseCheck();
   readonly #listener: Listener;
   readonly #dialler: Dialler;
   #host: TransportHost | null = null;
@@ -286,7 +288,7 @@ export class TcpTransport implements Transport {
     let backoff = first;
     while (!peer.stopped) {
       let connectedAt: number | null = null;
-      let claim: PeerClaim | null = null;
+      let welcome: Welcome;
       try {
         await new Promise<void>((resolve, reject) => {
           this.#dialler
@@ -295,6 +297,7 @@ export class TcpTransport implements Transport {
               { purpose: "messages" },
               (link) => {
                 link.countIn(peer.traffic);
+                if (welcome.protocol === undefined) void this.#releases.check(link, peer.calls, claimOf(welcome));
                 return {
                   value: (value) => this.#received(link, peer.address.id, value, peer.calls),
                   closed: (error) => {
@@ -310,13 +313,13 @@ export class TcpTransport implements Transport {
                   },
                 };
               },
-              (welcome) => (claim = claimOf(welcome)),
+              (received) => (welcome = received),
             )
             .then((link) => {
               if (link.isClosed) return; // closed by the frame that followed the handshake
               if (peer.stopped) link.close(undefined);
               peer.link = link;
-              peer.claim = claim;
+              peer.claim = claimOf(welcome);
               peer.problem = null;
               peer.changedAt = Date.now();
               connectedAt = performance.now();
@@ -397,12 +400,14 @@ export class TcpTransport implements Transport {
         from = hello.data.from;
         link.countIn(this.#trafficWith(from));
         calls = new Calls(from);
-        this.#accepted.set(socket, claimOf({ ...hello.data, id: from }));
+        const claim = claimOf({ ...hello.data, id: from });
+        this.#accepted.set(socket, claim);
         if (hello.data.purpose === "messages") {
           this.#callers.set(from, { link, calls, address: { id: from, urls: hello.data.urls ?? [] } });
           this.#peers.get(from)?.retry();
         }
         this.#welcome(link, hello.data);
+        if (hello.data.purpose === "messages" && hello.data.protocol === undefined) void this.#releases.check(link, calls, claim);
       },
       closed: (error) => {
         clearTimeout(timer);
@@ -433,7 +438,7 @@ export class TcpTransport implements Transport {
         message: `another process is running as member ${hexId(claim.id)}, from the disk of which this one is a copy`,
       };
     }
-    return this.#host?.admit(claim) ?? null;
+    return this.#host?.admit(claim) ?? this.#releases.refusalOf(claim);
   }
 
   /** Whether another process is connected as the same member. */
@@ -444,7 +449,7 @@ export class TcpTransport implements Transport {
 
   #self(): Self {
     const { clusterId, id, boot, diskId, starts, amnesiac } = this.#options;
-    const self = { clusterId: clusterId(), from: id(), boot: boot(), diskId: diskId(), rules: LATEST_STATE_VERSION };
+    const self = { clusterId: clusterId(), from: id(), boot: boot(), diskId: diskId(), rules: LATEST_STATE_VERSION, protocol: PROTOCOL };
     return { ...self, ...(starts === undefined ? {} : { starts: [...starts()] }), ...(amnesiac?.() === true ? { amnesiac: true } : {}) };
   }
 
@@ -462,15 +467,19 @@ export class TcpTransport implements Transport {
   #received(link: Link, from: NodeId, value: unknown, calls: Calls): void {
     const frame = value as Incoming | null;
     if (typeof frame !== "object" || frame === null) throw new FrameError("frame is neither a message nor a call");
-    if ("m" in frame) this.#message(from, frame.m);
+    if ("m" in frame) this.#releases.whenPassed(link, () => this.#message(from, frame.m));
     else if ("re" in frame && typeof frame.re === "number" && isError(frame.error)) calls.onResponse(frame);
     else if ("call" in frame && typeof frame.q === "number") {
       const re = frame.q;
-      this.#host!.call(from, frame.call).then(
-        (ok) => link.send({ re, ok }),
-        (error: unknown) => link.send({ re, error: encodeError(error) }),
-      );
+      this.#releases.whenPassed(link, () => this.#answer(link, from, re, frame.call));
     } else throw new FrameError("frame is neither a message nor a call");
+  }
+
+  #answer(link: Link, from: NodeId, re: number, call: unknown): void {
+    this.#host!.call(from, call).then(
+      (ok) => link.send({ re, ok }),
+      (error: unknown) => link.send({ re, error: encodeError(error) }),
+    );
   }
 
   /** @throws FrameError, which closes the link, if the message is invalid */

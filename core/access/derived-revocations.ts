@@ -2,7 +2,7 @@
  * Admits the revocations of derived tokens. Anybody can derive any number of tokens offline, so their entries are limited: for the store,
  * and for each token above them, so that one holder cannot use up the share of its siblings.
  */
-import { QuorateError, errUnsupported } from "../errors.ts";
+import { QuorateError } from "../errors.ts";
 import { Semaphore } from "../flow/semaphore.ts";
 import type { Member } from "../replica/member.ts";
 import { countRevocations } from "../store/revocation-list.ts";
@@ -15,16 +15,6 @@ export const DERIVED_REVOCATIONS_MAX = 4_000;
 export const REVOKED_DESCENDANTS_MAX = [2_000, 200, 20] as const;
 
 const mutexes = new WeakMap<StoreView, Semaphore>();
-
-/** @throws QuorateError unsupported if a member would keep accepting a derived token after its revocation */
-export function checkMembersRevokeDerived(member: Member): void {
-  const earlier = member.members().find(({ ignoresDerivedRevocations }) => ignoresDerivedRevocations === true);
-  if (earlier === undefined) return;
-  throw errUnsupported(
-    `the token is not revoked: it is a derived token, and the member ${earlier.name} may run a release before 0.7 that would still ` +
-      "accept it. Upgrade all members first, or revoke the issued token, which ends all that are derived from it",
-  );
-}
 
 /**
  * Calls `write` if the limits allow another entry. A member admits one at a time, or concurrent requests would all see the same count.

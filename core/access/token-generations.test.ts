@@ -16,7 +16,6 @@ import { expiryIn } from "./token-id.ts";
 const HOUR = 3_600_000;
 const REQUEST = { allow: ["kv:*:read"], ttl: "10d" };
 const SERVICES = ["app.mail", "app.orders"];
-const factsOf = vi.fn();
 let member: LocalMember;
 let services: V1Services;
 let app: ReturnType<typeof createApp>["app"];
@@ -30,7 +29,7 @@ beforeEach(async () => {
   await member.propose({ kind: "auth", change: { op: "roleAdd", name: APP_OWNER_ROLE } });
   await member.propose({ kind: "auth", change: { op: "userGrant", name: "root", role: APP_OWNER_ROLE } });
   await member.propose({ kind: "auth", change: { op: "enable" } });
-  services = localServices(member, { authenticator: localAuthenticator(member, () => member.nowMs), factsOf });
+  services = localServices(member, { authenticator: localAuthenticator(member, () => member.nowMs) });
   app = createApp({
     member,
     routes: v1Routes(services),
@@ -81,14 +80,6 @@ test("a rotation ends no token if the new one is too long", async () => {
   const allow = [`kv:${"k".repeat(TOKEN_CHARS_MAX - 100)}:read`];
   expect((await post("tokens", { ...REQUEST, allow, user: "app", overlap: "0s" })).status).toBe(400);
   expect(await statuses(token)).toEqual([200]);
-});
-
-test("a member of a release before 0.4 prevents a revocation, and one that is down does not", async () => {
-  const self = member.members()[0]!;
-  vi.spyOn(member, "members").mockReturnValue([self, { ...self, id: "77" }]);
-  factsOf.mockResolvedValueOnce({}).mockResolvedValueOnce(undefined);
-  expect(await (await post("tokens/revoke", { user: "app" })).text()).toContain("upgrade all members first");
-  expect((await post("tokens/revoke", { user: "app" })).status).toBe(204);
 });
 
 test("only administrators learn of expiring tokens in other namespaces", async () => {

@@ -20,8 +20,8 @@ const TEXT_BYTES_MAX = 250;
 /** What a name server has asked for. */
 export interface RecordOptions {
   readonly preferredZone: string | undefined;
-  /** `addresses`: `web.DOMAIN`. `targets`: `_web._tcp.DOMAIN`. `instance`: the record of one instance. */
-  readonly wanted: "addresses" | "targets" | "instance";
+  /** `addresses`: `web.DOMAIN`. `targets`: `_web._tcp.DOMAIN`, or the record of one instance. */
+  readonly wanted: "addresses" | "targets";
 }
 
 /** Emits the records of a service's routable instances. @param prefix of their keys */
@@ -51,8 +51,6 @@ export function* recordsOf(
     });
     const label = owners.get(id.toLowerCase()) === id ? id.toLowerCase() : hashedLabel(id);
     take(recordAt(label, host));
-    // Releases before 0.3 gave an id with capitals only this name.
-    if (wanted === "instance" && label !== id) take(recordAt(hashedLabel(id), host));
     // CoreDNS ignores the text of a record with a host, so the text gets its own record, under a name that cannot be queried.
     take(recordAt(`${label}:text`, { text: txtContent(instance), ttl: TTL_SECONDS }));
     yield;

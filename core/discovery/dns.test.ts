@@ -91,7 +91,7 @@ test("names with capitals are found in lower case, unless another spelling owns 
   expect([names(under("api/")), names(under("web/"))]).toEqual([["api/lower"], []]);
   const hostOf = (label: string) =>
     read(oneKey(ascii(`/skydns/example/svc/web-1/${label}`))).kvs.map(({ value }) => /10[.\d]{3,}/.exec(value)![0]);
-  expect(["node-a", hashedA!, "node-b", hashedB!].map(hostOf)).toEqual([["10.0.0.1"], ["10.0.0.1"], [], ["10.0.0.2"]]);
+  expect(["node-a", hashedA!, "node-b", hashedB!].map(hostOf)).toEqual([["10.0.0.1"], [], [], ["10.0.0.2"]]);
 });
 
 test("the search for another spelling is bounded", () => {

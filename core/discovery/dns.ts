@@ -75,7 +75,7 @@ export function withDnsRecords(store: StoreView, { domain, preferredZone, onQuer
     const owner = isCurrent ? ownerIn(store, name) : undefined;
     if (isCurrent && isQueryLabel(name)) onQuery?.(owner ?? name, owner !== undefined);
     const range = isCurrent ? instancesOf(owner) : keysUnder(kindPrefix("services"));
-    const wanted = end === EMPTY ? "instance" : isOne && protocol !== "" ? "targets" : "addresses";
+    const wanted = end === EMPTY || (isOne && protocol !== "") ? "targets" : "addresses";
     const base = isOne ? ascii(prefix + protocol) : prefix;
     const cached = owner === undefined ? undefined : cache.open(request, [prefix, range.key]);
     return { request, stored, instances: readOf(range, { revision }), base, preferredZone, wanted, cached };

@@ -110,9 +110,10 @@ test("a full disk is distinguished from a full store, with the time and the memb
   };
   const alarms = [{ memberId: "2", alarm: "nospace" }] as const;
   const report = (freeBytes: number, more = {}) => incidentReport(facts({ facts: new Map([["2", { ...reported, freeBytes }]]), ...more }));
+  // One full disk of three raises no alarm.
   expect(report(0, { alarms, alarmedSince: 77 })).toMatchObject({
     state: "bad",
-    summary: "The disk of b is full, so the store accepts no more data.",
+    summary: "The store is full, so it accepts no more data.",
     since: 77,
     members: [{}, { problem: "its disk is nearly full" }, {}],
   });

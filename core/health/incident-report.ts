@@ -134,7 +134,7 @@ export function incidentReport(facts: IncidentInput): IncidentReport {
     withoutWriters(facts, members) ??
     withoutRoom(facts, members) ??
     brokenStore(facts, members) ??
-    brokenNamespace(facts, members);
+    brokenNamespace(facts);
   const responding = members.flatMap(({ id, name, role }) => {
     const reported = facts.facts?.get(id);
     return reported === undefined ? [] : [{ ...reported, name, isLeader: role === "leader" }];
@@ -273,13 +273,7 @@ function brokenStore(
       ],
     };
   }
-  return alarms.length === 0 ? undefined : (fullDisks(alarms, members, since) ?? fullStore(since));
-}
-
-/** A member of a release before 0.10 raises the alarm for its own disk. */
-function fullDisks(alarms: readonly Alarm[], members: readonly SeenMember[], since: number | undefined): Diagnosis | undefined {
-  const full = members.filter((one) => hasFullDisk(one) && alarms.some((alarm) => alarm.memberId === one.id));
-  return full.length === 0 ? undefined : fullDisksOf(full, since);
+  return alarms.length === 0 ? undefined : fullStore(since);
 }
 
 const fullDisksOf = (full: readonly SeenMember[], since: number | undefined): Diagnosis => ({
@@ -302,7 +296,7 @@ const fullStore = (since: number | undefined): Diagnosis => ({
 });
 
 /** The alarms of the namespace that the report is for. Its commands name the namespace, or they would act on the default store. */
-function brokenNamespace({ namespace, namespaceAlarms = [] }: IncidentInput, members: readonly SeenMember[]): Diagnosis | undefined {
+function brokenNamespace({ namespace, namespaceAlarms = [] }: IncidentInput): Diagnosis | undefined {
   if (namespace === undefined || namespaceAlarms.length === 0) return undefined;
   const since = earliest(namespaceAlarms);
   const there = `--endpoints URL/ns/${namespace}`;
@@ -316,18 +310,16 @@ function brokenNamespace({ namespace, namespaceAlarms = [] }: IncidentInput, mem
       next: [`If the namespace has moved, use its new address. Otherwise, have an administrator run \`quorate alarm disarm ${there}\`.`],
     };
   }
-  return (
-    fullDisks(namespaceAlarms, members, since) ?? {
-      state: "bad",
-      summary: `The namespace ${namespace} is full, so it accepts no more data.`,
-      since,
-      works: WORKS_WHEN_FULL,
-      next: [
-        `Delete unused keys, for example with \`quorate del KEY --prefix ${there}\`, or ask an administrator of the cluster to raise the quota of the namespace.`,
-        `${ALARM_ENDS} \`quorate alarm disarm ${there}\`.`,
-      ],
-    }
-  );
+  return {
+    state: "bad",
+    summary: `The namespace ${namespace} is full, so it accepts no more data.`,
+    since,
+    works: WORKS_WHEN_FULL,
+    next: [
+      `Delete unused keys, for example with \`quorate del KEY --prefix ${there}\`, or ask an administrator of the cluster to raise the quota of the namespace.`,
+      `${ALARM_ENDS} \`quorate alarm disarm ${there}\`.`,
+    ],
+  };
 }
 
 /** For the cluster, the alarm of a namespace is a warning, because all other stores keep working. */

@@ -55,12 +55,6 @@ export class AlarmManager {
     });
   }
 
-  /** Whether another member has raised the NOSPACE alarm. */
-  get isRaisedElsewhere(): boolean {
-    const { store, memberId } = this.#options;
-    return store.alarms().some((one) => one.alarm === "nospace" && one.memberId !== memberId());
-  }
-
   get #isRaised(): boolean {
     const { store, memberId } = this.#options;
     return store.alarms().some((alarm) => alarm.alarm === "nospace" && alarm.memberId === memberId());

@@ -6,11 +6,10 @@ import { MemoryNetwork, type MemoryTransport } from "../../test/helpers/memory-t
 import { ascii } from "../bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../recipes/requests.ts";
 import type { RangeRequest } from "../store/command.ts";
-import { encodeCommand } from "../store/command-codec.ts";
 import { HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 import { NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { StateMachine } from "../store/state-machine.ts";
-import { ALWAYS, type MemberMeta, formatMemberMeta, parseMemberMeta } from "./consensus-port.ts";
+import { ALWAYS, formatMemberMeta } from "./consensus-port.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { LogStorage } from "./log-storage-port.ts";
 import { RaftConsensus } from "./raft-consensus.ts";
@@ -301,9 +300,6 @@ describe("Replica on RaftConsensus", () => {
     expect([revision, result.deleted]).toEqual([3, keys.length]);
     expect(result.prev.map(({ key }) => key)).toEqual(keys);
     expect(answers).toEqual([{ applied: null, index: expect.any(Number) as number }]);
-    // A release before 0.2 does not send `withLong`, and gets the whole result.
-    const data = encodeCommand({ ...remove, key: ascii("none"), time: 0 });
-    expect(await cluster.during(call(follower, { propose: data }))).toMatchObject({ applied: { result: { deleted: 0, prev: [] } } });
   });
 
   test("T33: a command with a session takes effect once, even if it is repeated through several members", async () => {
@@ -703,30 +699,6 @@ describe("Replica on RaftConsensus", () => {
     expect(await cluster.get(next, "k")).toBe("instead");
   });
 
-  test.each<[string, Partial<MemberMeta>]>([
-    ["start and rules", { start: undefined, rules: undefined, rulesSince: undefined }],
-    ["the time since when they know the rules", { rulesSince: undefined }],
-  ])("members publish %s anew once a leader stores it, and do not repeat themselves until then", async (_, dropped) => {
-    const leader = await three();
-    const [a, b] = others(leader);
-    const { consensus } = cluster.members.get(leader)!;
-    const change = consensus.changeMembership.bind(consensus);
-    // A release before 0.2 stores only what it knows.
-    consensus.changeMembership = ({ add = [] }) =>
-      change({ add: add.map((one) => ({ ...one, meta: formatMemberMeta({ ...parseMemberMeta(one.meta), ...dropped }) })) });
-    const asked = [a!, b!].map((id) => vi.spyOn(cluster.members.get(id)!.consensus, "callLeader"));
-    const published = () => consensus.members().map(({ meta: { boot, start, rules, rulesSince } }) => ({ boot, start, rules, rulesSince }));
-    const whole = (id: string) => ({ boot: 1, start: Number(id), rules: LATEST_STATE_VERSION, rulesSince: expect.any(Number) });
-    cluster.publish = true;
-    await cluster.run(10_000);
-    expect(published()).toEqual(IDS.map((id) => ({ ...whole(id), ...dropped })));
-    const changes = asked.map(({ mock }) => mock.calls.filter(([request]) => "membership" in (request as object)));
-    expect(changes.map(({ length }) => length)).toEqual([1, 1]);
-    consensus.transferLeadership(a!);
-    await cluster.run(5_000);
-    expect(published()).toEqual(IDS.map(whole));
-  });
-
   test("the members of a new cluster count as having always supported the state-machine version", async () => {
     await three();
     cluster.publish = true;
@@ -757,19 +729,12 @@ describe("Replica on RaftConsensus", () => {
     expect([...new Set(consensus.members().map((one) => one.meta.foundedAt))]).toEqual([isOld ? undefined : expect.any(Number)]);
   });
 
-  test("a member counts as ignoring derived revocations until it publishes otherwise, and not again while it is down", async () => {
+  test("members publish that they revoke derived tokens, which a peer of 0.10 checks", async () => {
     const leader = await three();
-    const { consensus, replica } = cluster.members.get(leader)!;
-    const { id, meta } = consensus.members().find((one) => one.id !== leader)!;
-    const listEarlier = () => replica.members().flatMap((one) => (one.ignoresDerivedRevocations ? one.id : []));
-    const earlier = formatMemberMeta({ ...meta, boot: 1, diskId: `9${id}` });
-    await cluster.run(1_000);
-    await cluster.during(consensus.changeMembership({ add: [{ id, meta: earlier, as: "voter" }] }));
-    expect(listEarlier()).toEqual([id]);
     cluster.publish = true;
     await cluster.run(5_000);
-    await cluster.kill(id);
-    expect(listEarlier()).toEqual([]);
+    const { consensus } = cluster.members.get(leader)!;
+    expect(consensus.members().map(({ meta }) => meta.revokesDerived)).toEqual([true, true, true]);
   });
 
   test("ids are never reused, neither those of members nor those of removed ones, even if the random numbers repeat", async () => {

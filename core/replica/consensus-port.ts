@@ -104,7 +104,7 @@ export interface MemberMeta {
   readonly rules?: number | undefined;
   /** When the member first published this version, by the store's clock; `ALWAYS` if that was at its first start. A downgrade resets it. */
   readonly rulesSince?: number | undefined;
-  /** Whether the member enforces the revocations of derived tokens. Undefined if it, or the leader that stored this, is before 0.7. */
+  /** Set at every start. A member of 0.10 refuses to revoke derived tokens while a peer lacks it. */
   readonly revokesDerived?: boolean | undefined;
   /** When the cluster first started, by the store's clock. Undefined if a release before 0.4 founded it. */
   readonly foundedAt?: number | undefined;

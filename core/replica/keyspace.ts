@@ -268,7 +268,7 @@ export class Keyspace extends ForwardingCluster implements Member {
     const revision = this.#resumeRevision();
     if (revision === Infinity) return;
     const request = { holdHistory: revision, ...(!this.isDefault && { namespace: this.name }) };
-    // A failure needs no handling: the report is repeated, and a leader of a release before 0.5 refuses it.
+    // A failure needs no handling: the report is repeated.
     this.#host.callLeader(request, async () => this.holdHistory(revision)).catch(() => {});
   }
 

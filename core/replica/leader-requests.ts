@@ -72,8 +72,8 @@ export class LeaderRequests {
     signal.addEventListener("abort", cancel);
     try {
       const options = { contentBytes, signal, checkCredentials, timeoutMs: FORWARD_REQUEST_MS_MAX };
-      const answer = await leadership.callIfSupported({ request }, () => Promise.resolve(DECLINED), options);
-      const { reply, index } = (answer ?? DECLINED) as RequestAnswer;
+      const answer = await leadership.call({ request }, () => Promise.resolve(DECLINED), options);
+      const { reply, index } = answer as RequestAnswer;
       if (!leadership.isStalled) await untilApplied(index);
       return reply ?? undefined;
     } catch (error) {

@@ -76,8 +76,6 @@ export class Leadership {
   #bytes = 0;
   /** The first tick since the leader was lost, on the monotonic clock; Infinity while there is one. */
   #leaderlessSinceMs = Infinity;
-  /** The last term whose leader runs a release before 0.7, which lacks the calls of `callIfSupported`. */
-  #termOfEarlierRelease: Term | null = null;
   readonly #leaderlessListeners = new Set<() => void>();
   /** See `MemberStatus.isStalled`. As of the last tick. */
   #isStalled = false;
@@ -171,20 +169,6 @@ export class Leadership {
       return await this.#options.access.send(checkCredentials, (checked) => this.#untilAnswered(request, here, options, checked));
     } finally {
       done();
-    }
-  }
-
-  /** Like `call`, for the calls that releases before 0.7 lack. @returns undefined if the leader runs one; nothing was done */
-  async callIfSupported(...call: Parameters<Leadership["call"]>): Promise<unknown> {
-    const term = this.#term;
-    if (term === this.#termOfEarlierRelease) return undefined;
-    try {
-      return await this.call(...call);
-    } catch (error) {
-      const isUnsupported = isQuorateError(error) && error.reason === "badField" && error.details["field"] === "request";
-      if (!isUnsupported) throw error;
-      this.#termOfEarlierRelease = term;
-      return undefined;
     }
   }
 

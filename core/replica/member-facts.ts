@@ -1,6 +1,6 @@
 /**
  * The diagnostics that a member returns for the peer request `{ facts: true }`, so that any member can report on all, even without a
- * leader. Releases before 0.2 refuse the request.
+ * leader.
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import type { SharedSettings } from "./shared-settings.ts";
@@ -12,9 +12,9 @@ export interface CertificateExpiry {
   readonly subject: string;
   /** In milliseconds since 1970. */
   readonly expiresAt: number;
-  /** Why the changed files of this certificate are not in use. Releases before 0.6 omit it. */
+  /** Why the changed files of this certificate are not in use. */
   readonly refused?: string | undefined;
-  /** For authorities, the setting with their revocation lists, and the first `nextUpdate` in it. Releases before 0.9 omit it. */
+  /** For authorities, the setting with their revocation lists, and the first `nextUpdate` in it. */
   readonly revocationList?: { readonly setting: string; readonly nextUpdate: number } | undefined;
 }
 
@@ -37,7 +37,7 @@ export interface UnmetDemand {
   readonly isKnown: boolean;
   /** Since when it has had no usable one, if that is known, in milliseconds since 1970. */
   readonly since?: number | undefined;
-  /** Who has last asked for it, as the incident report lists them. Releases before 0.10 omit it. */
+  /** Who has last asked for it, as the incident report lists them. */
   readonly callers?: unknown;
 }
 
@@ -63,9 +63,12 @@ export const SHARED_FINDINGS_MAX = 500;
 export const EXPOSURES = ["open", "refused", "authenticated"] as const;
 export type Exposure = (typeof EXPOSURES)[number];
 
+/** What to do about a member of a release before 0.10. */
+export const UPGRADE_STEP = "upgrade all members to 0.10 first, or stop all members and then start them with the new release";
+
 export interface MemberFacts {
   readonly version: string;
-  /** The commit of its build, if it is known. Releases before 0.9 omit it. */
+  /** The commit of its build, if it is known. */
   readonly commit?: string | undefined;
   /** Its clock, in milliseconds since 1970. */
   readonly clockMs: number;
@@ -78,31 +81,27 @@ export interface MemberFacts {
   readonly diskBytes: number;
   /** Free space on that disk in bytes; null if unknown. */
   readonly freeBytes: number | null;
-  /** Its data directory. Releases before 0.10 omit it. */
+  /** Its data directory. */
   readonly directory?: string | undefined;
   /** The longest time that a write to the log took in the last minute, in milliseconds. */
   readonly slowestWriteMs: number;
   /** See `MemberStatus.problems`. */
   readonly problems: readonly string[];
-  /** The certificates in use. Releases before 0.3 omit them. */
+  /** The certificates in use. */
   readonly certificates?: readonly CertificateExpiry[];
-  /** Whether it recognises idempotency keys whose fingerprint includes headers. Releases before 0.4 omit it. */
+  /** These three are always true. A member of 0.10 takes a peer without them for an older one. */
   readonly fingerprintsHeaders?: boolean;
-  /** Whether it leaves requests that would compete for a key to the leader. Releases before 0.7 omit it. */
   readonly forwardsRequests?: boolean;
-  /** Whether it reads the owner of a dedup record from its content type. Releases before 0.10 omit it. */
   readonly readsRecordOwners?: boolean;
-  /** What it has seen while it leads. Releases before 0.4 omit it. */
+  /** What it has seen while it leads. */
   readonly jobProblems?: readonly JobFact[];
-  /** The apps and services (see `refusedName`) whose revoked token it has recently refused. Releases before 0.6 omit it. */
+  /** The apps and services (see `refusedName`) whose revoked token it has recently refused. */
   readonly refusedApps?: readonly string[];
-  /** Releases before 0.9 omit it. */
   readonly unmetDemand?: readonly UnmetDemand[];
-  /** Only of users that have sent it a token. Releases before 0.9 omit it. */
+  /** Only of users that have sent it a token. */
   readonly tokenProblems?: readonly TokenProblem[];
   /** Absent if it listens only on its own machine. Releases before 0.11 omit it. */
   readonly exposure?: Exposure | undefined;
-  /** Releases before 0.5 omit this and the following fields. */
   readonly settings?: SharedSettings;
   /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */
   readonly leases?: { readonly used: number; readonly max: number; readonly top?: { readonly namespace: string; readonly used: number } };

@@ -15,8 +15,6 @@ export interface PeerInfo {
   readonly learner: boolean;
   /** Whether a learner was added as a voter, and gets its vote once it has caught up. */
   readonly joining?: boolean;
-  /** @internal Set if it has started without publishing `MemberMeta.revokesDerived`. */
-  readonly ignoresDerivedRevocations?: boolean;
 }
 
 /** The state of a member, for clients and operators. */

@@ -110,9 +110,7 @@ export class Membership {
       const own = id === consensus.identity.memberId ? attributes() : null;
       const { name, clientUrls } = own ?? meta;
       const peerUrls = meta.peerUrls.length > 0 ? meta.peerUrls : (own?.peerUrls ?? []);
-      const isStartedPeer = id !== consensus.identity.memberId && meta.boot !== undefined;
-      const isEarlier = isStartedPeer && meta.revokesDerived !== true;
-      return { id, name, peerUrls, clientUrls, learner, joining, ...(isEarlier && { ignoresDerivedRevocations: true }) };
+      return { id, name, peerUrls, clientUrls, learner, joining };
     });
   }
 
@@ -329,8 +327,7 @@ export class Membership {
     const { boot, startId: start } = consensus;
     const { diskId, memberId: id } = consensus.identity;
     const published: Published = { ...own, boot, diskId, start, revokesDerived: true };
-    const { leader, leading } = consensus.status();
-    if (isPublished(published, member.meta, leading ? "self" : this.#member(leader!)?.meta)) return;
+    if (isPublished(published, member.meta)) return;
     this.#publishing = true;
     this.#sendToLeader({ op: "publish", id, ...published })
       .catch((error: unknown) =>

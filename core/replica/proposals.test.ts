@@ -41,10 +41,12 @@ function createProposals({ leading = true, cost = 0 } = {}) {
   const propose = vi.fn<Consensus["propose"]>((data) =>
     leading ? { ok: true, term: TERM, index: log.push(decodeCommand(data)) } : { ok: false, why: "notLeader", leader: null },
   );
-  const call = vi.fn<(request: { propose: Uint8Array }) => Promise<unknown>>().mockResolvedValue({ applied: DONE, index: 5 });
+  const call = vi
+    .fn<(request: { propose: Uint8Array }, here: () => Promise<unknown>) => Promise<unknown>>()
+    .mockResolvedValue({ applied: DONE, index: 5 });
   const proposals = new Proposals({
     consensus: { propose },
-    leadership: { leading, call, callIfSupported: async (_: unknown, here: () => unknown) => (leading ? here() : undefined) },
+    leadership: { leading, call },
     isCaughtUp: () => false,
     clock: { monotonicMs: () => state.nowMs },
     time: { now: () => STAMP },
@@ -120,7 +122,7 @@ describe("on the leader", () => {
       const { proposals, log, checks, start } = createProposals();
       checks[name].mockImplementation(failWith(errPermissionDenied()));
       expect(await start()()).toBe("permissionDenied");
-      expect(await observe(proposals.answer(encode(BODY), false))()).toBe("permissionDenied");
+      expect(await observe(proposals.answer(encode(BODY)))()).toBe("permissionDenied");
       expect(log).toEqual([]);
     },
   );
@@ -138,7 +140,7 @@ describe("on the leader", () => {
     const { proposals, checks, apply, start } = createProposals();
     start();
     checks.quota.mockImplementation(failWith(errNoSpace()));
-    const [local, forwarded] = [start(), observe(proposals.answer(encode(BODY), false))];
+    const [local, forwarded] = [start(), observe(proposals.answer(encode(BODY)))];
     expect([await local(), await forwarded()]).toEqual(["pending", "pending"]);
     apply(1);
     expect([await local(), await forwarded()]).toEqual(["noSpace", "noSpace"]);
@@ -152,12 +154,11 @@ describe("on the leader", () => {
   });
 
   test.each([
-    { name: "a small result", outcome: DONE, withLong: false, applied: DONE },
-    { name: "no large result", outcome: LARGE, withLong: false, applied: null },
-    { name: "a large result on request", outcome: LARGE, withLong: true, applied: LARGE },
-  ])("a follower gets $name", async ({ outcome, withLong, applied }) => {
+    { name: "a small result", outcome: DONE, applied: DONE },
+    { name: "no large result", outcome: LARGE, applied: null },
+  ])("a follower gets $name", async ({ outcome, applied }) => {
     const { proposals, log, apply } = createProposals();
-    const response = proposals.answer(encode(BODY), withLong);
+    const response = proposals.answer(encode(BODY));
     apply(1, outcome);
     expect([await response, log]).toEqual([{ applied, index: 1 }, [{ ...BODY, time: STAMP }]]);
   });
@@ -203,7 +204,7 @@ describe("on a follower", () => {
 
   test("a command from another follower is declined", async () => {
     const { proposals } = createFollower();
-    expect(await observe(proposals.answer(encode(BODY), false))()).toBeUndefined();
+    expect(await observe(proposals.answer(encode(BODY)))()).toBeUndefined();
   });
 
   test("a large result comes from the local entry, and is unknown if a snapshot has replaced that", async () => {
@@ -218,15 +219,13 @@ describe("on a follower", () => {
   });
 });
 
-test.each([
-  ["a leader that has entries to apply", true],
-  ["the follower of a release before 0.7", false],
-])("%s checks the expected keys of a lease after a read barrier", async (_, leading) => {
-  const { keyspace, log, call, start } = createProposals({ leading });
+test("a leader that has entries to apply checks the expected keys of a lease after a read barrier", async () => {
+  const { keyspace, log, call, start } = createProposals();
+  call.mockImplementation((_, here) => here());
   const keys = [ascii("lock")];
   const extras = { revokes: ["7"], [EXPECTED_KEYS]: [...keys] };
   Object.assign(keyspace, { readBarrier: async () => keys.push(ascii("another lock")) });
   Object.assign(keyspace.store, { lease: () => ({ keys }) });
   const outcome = start({ kind: "txn", compare: [], success: [], failure: [], extras });
-  expect([await outcome(), log, call.mock.calls]).toEqual(["conflict", [], []]);
+  expect([await outcome(), log]).toEqual(["conflict", []]);
 });

@@ -135,10 +135,9 @@ export class Proposals {
 
   /**
    * Proposes an encoded command that another member has forwarded.
-   * @param withLong whether to return large results too, which releases before 0.2 need
    * @returns undefined if this member does not lead; nothing was proposed
    */
-  async answer(data: Uint8Array, withLong: boolean, expectedKeys?: readonly string[]): Promise<Forwarded | undefined> {
+  async answer(data: Uint8Array, expectedKeys?: readonly string[]): Promise<Forwarded | undefined> {
     const body = decodeCommand(data);
     const done = await (expectedKeys === undefined ? this.#proposeHere(body) : this.#checkAndPropose(body, expectedKeys));
     if (done === undefined || done.applied === null) return done;
@@ -148,7 +147,7 @@ export class Proposals {
       await this.#options.pause();
       for (const _ of prepareAll(lists)) await this.#options.pause();
     }
-    return withLong || !isLong(lists) ? done : { applied: null, index: done.index };
+    return isLong(lists) ? { applied: null, index: done.index } : done;
   }
 
   /** @returns the index of the entry; null if nothing was proposed, because this member does not lead, or not fully yet */
@@ -211,18 +210,16 @@ export class Proposals {
   }
 
   async #callLeader(body: Proposal, checkCredentials: CredentialCheck | undefined): Promise<Forwarded> {
-    const { leadership, keyspaceOf } = this.#options;
+    const { leadership } = this.#options;
     const data = encodeCommand({ ...body, time: 0 } as Command);
     const contentBytes = 2 * data.length; // decoded and encoded
     const options = { contentBytes, checkCredentials };
     const expectedKeys = expectedKeysOf(unwrap(body));
     if (expectedKeys !== undefined) {
       const here = () => this.#checkAndPropose(body, expectedKeys);
-      const done = await leadership.callIfSupported({ proposeIf: data, leaseKeys: expectedKeys }, here, options);
-      if (done !== undefined) return done as Forwarded;
-      await keyspaceOf(body).readBarrier();
-      checkExpectedKeys(keyspaceOf(body).store, unwrap(body), expectedKeys);
+      return (await leadership.call({ proposeIf: data, leaseKeys: expectedKeys }, here, options)) as Forwarded;
     }
+    // Without `withLong`, a leader of 0.10 sends large results too.
     return (await leadership.call({ propose: data, withLong: false }, () => this.#proposeHere(body), options)) as Forwarded;
   }
 

@@ -7,11 +7,11 @@ export interface Published {
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly peerUrls: readonly string[];
-  // Which start of which disk this is. Release 0.1 has no `start`.
+  // Which start of which disk this is.
   readonly boot: number;
   readonly diskId: string;
   readonly start?: number;
-  // What its release supports: `rules` since 0.2, and `revokesDerived` since 0.7.
+  // What its release supports.
   readonly rules?: number;
   readonly revokesDerived?: boolean;
 }
@@ -32,17 +32,11 @@ export function supportsRulesSince({ rules }: Published, stored: MemberMeta, sto
   return isFirstStart ? ALWAYS : storeMs();
 }
 
-/**
- * Whether the configuration has all attributes that the leader can store. A leader drops those that its release does not know, which shows
- * in its own entry.
- * @param leader that entry, or `self` if this member leads
- */
-export function isPublished(own: Published, stored: MemberMeta, leader: MemberMeta | "self" | undefined): boolean {
-  const isDropped = (field: keyof MemberMeta): boolean => leader !== "self" && leader?.[field] === undefined;
+/** Whether the configuration has the attributes of this start. */
+export function isPublished(own: Published, stored: MemberMeta): boolean {
   const hasAddress = stored.name === own.name && stored.clientUrls.join() === own.clientUrls.join() && stored.peerUrls.length > 0;
   const hasBoot = stored.boot === own.boot && stored.diskId === own.diskId;
-  const hasStart = stored.start === own.start || isDropped("start");
-  const hasRules = own.rules === undefined || (stored.rules === own.rules && stored.rulesSince !== undefined) || isDropped("rulesSince");
-  const hasRevokesDerived = stored.revokesDerived === true || isDropped("revokesDerived");
-  return hasAddress && hasBoot && hasStart && hasRules && hasRevokesDerived;
+  const hasStart = stored.start === own.start;
+  const hasRules = own.rules === undefined || (stored.rules === own.rules && stored.rulesSince !== undefined);
+  return hasAddress && hasBoot && hasStart && hasRules;
 }

@@ -40,7 +40,6 @@ function admit(command: CommandBody, { isFollower = false, usedBytes = 0, lacksD
       compactStep: () => true,
     },
     alarms: {
-      isRaisedElsewhere: alarm === "raised",
       raiseNoSpace: (cause: string) => events.push(`alarm: ${cause}`),
       disarmNoSpace: () => events.push("alarm reviewed"),
     },
@@ -75,7 +74,6 @@ test.each<[string, CommandBody, Situation, string[]]>([
   ["a claim on a full disk", request("claim"), { lacksDisk: "here" }, ["noSpace"]],
   ["a refusal on a full disk", request("refuse"), { lacksDisk: "here" }, ["noSpace"]],
   ["a reply's record on a full disk", request("record"), { lacksDisk: "here" }, ["admitted"]],
-  ["a claim during an alarm that the quota does not explain", request("claim"), { alarm: "raised" }, ["noSpace"]],
   ["a claim during an alarm of the quota", request("claim"), { alarm: "raised", usedBytes: 995 }, ["admitted"]],
 ])("the leader decides %s", (_, command, situation, expected) => {
   expect(admit(command, situation)).toEqual(expected);

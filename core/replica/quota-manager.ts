@@ -99,13 +99,10 @@ export class QuotaManager {
     const isFarBelowQuota = store.sizeBytes() + bytes <= this.quotaBytes * HISTORY_QUOTA_PART;
     if (isFarBelowQuota && !lacksDisk && !this.#isAlarmed()) return NONE;
 
-    if (beginsRequestRecord(command)) {
-      const mayLackDisk = lacksDisk || (isLeading() && this.#mayOtherDiskBeFull());
-      if (mayLackDisk) throw errNoSpace();
-    }
+    if (lacksDisk && beginsRequestRecord(command)) throw errNoSpace();
     if (!mayGrow(command)) return NONE;
     if (isLeading()) return this.#admitAsLeader(command, bytes, lacksDisk);
-    // The leader decides about the quota, and raises the alarm. One of a release before 0.10 does not know about the disks of others.
+    // The leader decides about the quota, and raises the alarm.
     if (lacksDisk && !store.isSpaceFreeing(command)) throw errNoSpace();
     return NONE;
   }
@@ -134,15 +131,6 @@ export class QuotaManager {
   #describeShortage(lacksDisk: boolean): string {
     if (!lacksDisk) return "the space quota is exceeded";
     return this.#options.room.isDiskFull ? "the disk is almost full" : "the disks of other members are almost full";
-  }
-
-  /**
-   * A release before 0.10 raises the alarm for its own disk. An alarm does not name its cause, but with data well below the quota it is not
-   * the quota.
-   */
-  #mayOtherDiskBeFull(): boolean {
-    const { store, alarms } = this.#options;
-    return alarms.isRaisedElsewhere && store.sizeInUseBytes() <= this.quotaBytes * DISARM_QUOTA_PART;
   }
 
   /** Records a proposed alarm change. */

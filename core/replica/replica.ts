@@ -439,16 +439,16 @@ export class Replica implements Member {
 
   /** Handles an unvalidated peer request. All but `facts` and `shortOf` require this member to be the leader. */
   async #handlePeerRequest(from: NodeId, call: unknown): Promise<unknown> {
-    const { facts, propose, withLong, membership, time, holdHistory, namespace, ...rest } = (call ?? {}) as Record<string, unknown>;
+    const { facts, propose, membership, time, holdHistory, namespace, ...rest } = (call ?? {}) as Record<string, unknown>;
     const { proposeIf, leaseKeys, request, cancelRequest, checked, shortOf } = rest;
     if (facts !== undefined && this.#options.facts !== undefined) return this.#options.facts();
     if (shortOf !== undefined) return this.#shortage.answer(from, call);
     if (!this.#leadership.leading) throw errNotLeader();
     if (typeof checked === "object" && checked !== null) this.#access.admit(checked as CheckedAt);
     if (time !== undefined) return this.#time.answer();
-    if (propose instanceof Uint8Array) return requireLeader(await this.#proposals.answer(propose, withLong !== false));
+    if (propose instanceof Uint8Array) return requireLeader(await this.#proposals.answer(propose));
     if (proposeIf instanceof Uint8Array && Array.isArray(leaseKeys))
-      return requireLeader(await this.#proposals.answer(proposeIf, false, leaseKeys as string[]));
+      return requireLeader(await this.#proposals.answer(proposeIf, leaseKeys as string[]));
     if (typeof request === "object" && request !== null) return this.#leaderRequests.answer(from, request);
     if (typeof cancelRequest === "number") return this.#leaderRequests.cancel(from, cancelRequest);
     if (membership !== undefined) return this.#membership.answer(membership);

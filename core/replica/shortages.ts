@@ -4,7 +4,6 @@
  * A member with a shortage tells all voters at once and then every second, and learns their state from the responses. They keep asking it until it has room
  * again. Without a shortage, nothing is sent. None of this is replicated, and it changes only what is proposed and who leads.
  */
-import { isQuorateError } from "../errors.ts";
 import type { NodeId } from "../raft/types.ts";
 import type { ConsensusMember } from "./consensus-port.ts";
 
@@ -32,8 +31,6 @@ interface Peer extends ShortageReport {
 
 const INTERVAL_MS = 1_000;
 const TIMEOUT_MS = 1_000;
-/** What is assumed of a release before 0.10, which refuses the call. It raises an alarm by itself if it has a shortage. */
-const HAS_ROOM: ShortageReport = { shortOf: [], dataBytes: Infinity };
 
 /** What one member knows about the shortages in its cluster. */
 export class Shortages {
@@ -112,10 +109,8 @@ export class Shortages {
     this.#calling.add(id);
     try {
       this.#peers.set(id, { ...parseReport(await call(id, ownReport(), TIMEOUT_MS)), isReachable: true });
-    } catch (error) {
-      const isEarlierRelease = isQuorateError(error) && (error.reason === "notLeader" || error.reason === "badField");
-      const last = this.#peers.get(id) ?? HAS_ROOM;
-      this.#peers.set(id, isEarlierRelease ? { ...HAS_ROOM, isReachable: true } : { ...last, isReachable: false });
+    } catch {
+      this.#peers.set(id, { shortOf: [], dataBytes: Infinity, ...this.#peers.get(id), isReachable: false });
     } finally {
       this.#calling.delete(id);
     }

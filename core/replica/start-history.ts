@@ -32,14 +32,14 @@ export class StartHistory {
   /** Which start of this member has published these values. */
   publisher({ boot = 0, start }: MemberMeta): "earlier" | "this" | "other" {
     if (boot !== this.#current.boot) return boot < this.#current.boot ? "earlier" : "other";
-    // A leader of a release before 0.2 stores only the boot number.
+    // A leader of a release before 0.2 has stored only the boot number.
     return start === undefined || start === this.#current.id ? "this" : "other";
   }
 }
 
 /**
  * Whether a member lacks a start that it published, which means that its disk is an older copy.
- * @param claimed the starts on its disk. Releases before 0.2 send none, and publish no start ids
+ * @param claimed the starts on its disk.
  */
 export function forgetsStart({ boot: last, start }: MemberMeta, boot: number, claimed: readonly Start[] = []): boolean {
   if (last === undefined || boot < last) return last !== undefined;

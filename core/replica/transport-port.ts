@@ -23,7 +23,7 @@ export interface PeerClaim {
   readonly diskId: string;
   /** See `MemberMeta.rules`. */
   readonly rules?: number | undefined;
-  /** See `StartHistory.known`. Absent for members of releases before 0.2. */
+  /** See `StartHistory.known`. */
   readonly starts?: readonly Start[] | undefined;
   /** Its disk is a copy. It must not replace the original while that is running. */
   readonly amnesiac?: boolean | undefined;

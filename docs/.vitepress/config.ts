@@ -69,7 +69,6 @@ const OPERATIONS = [
   "migrating",
   "upgrading",
   "upgrade-notes",
-  "older-upgrades",
 ];
 
 const reference = pagesIn("reference", ["guarantees", "limits-and-errors", "performance", "sdk", "v1", "cli", "configuration"]);

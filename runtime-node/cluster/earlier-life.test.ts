@@ -18,7 +18,7 @@ async function prepareMembers() {
   const start = async (n: number, more: Partial<Settings> = {}): Promise<RunningServer> => {
     const addresses = { "listen-client-urls": [clients[n]!], "listen-peer-urls": [peers[n]!], "initial-advertise-peer-urls": [peers[n]!] };
     const settings = { name: `m${n}`, "data-dir": directories[n]!, "advertise-client-urls": [clients[n]!], ...addresses, ...more };
-    const server = await startServer(settings, createLogger("error", false));
+    const server = await startServer(settings, { logger: createLogger("error", false) });
     onTestFinished(() => server.close());
     return server;
   };

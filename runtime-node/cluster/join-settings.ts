@@ -1,6 +1,7 @@
 /** Keeps a member from joining with settings that would stop work which the cluster does. */
 import type { IncidentReport } from "../../core/health/incident-report.ts";
-import { QuorateError, isQuorateError } from "../../core/errors.ts";
+import { QuorateError } from "../../core/errors.ts";
+import { UPGRADE_STEP } from "../../core/replica/member-facts.ts";
 import { ESSENTIAL_SETTINGS, type SharedSettings } from "../../core/replica/shared-settings.ts";
 import type { Cluster } from "../connection/cluster.ts";
 import type { Settings } from "../config/settings.ts";
@@ -12,24 +13,18 @@ import type { Logger } from "../observability/logger.ts";
  * @throws QuorateError joinRefused, and those of the request
  */
 export async function checkJoinSettings(cluster: Cluster, settings: Settings, logger: Logger): Promise<void> {
-  const { members } = await cluster
-    .v1<IncidentReport>("GET", "/v1/incident?brief")
-    .catch((error: unknown): Pick<IncidentReport, "members"> => {
-      // Release 0.1 does not know this request.
-      if (isQuorateError(error) && (error.code === "notFound" || error.reason === "badField")) return { members: [] };
-      throw error;
-    });
+  const { members } = await cluster.v1<IncidentReport>("GET", "/v1/incident?brief");
+  const old = members.find(({ version }) => /^0\.\d\./.test(version ?? ""));
+  if (old !== undefined) throw errJoinRefused(`member ${old.name} runs a release before 0.10: ${UPGRADE_STEP}`);
   const others = members.map((member) => member.settings).filter((one) => one !== undefined);
   if (others.length === 0) return logger.warn("this member's settings were not compared with the cluster's, which does not report them");
   const lacking = lackingSettings(sharedSettingsOf(settings), others);
   if (lacking.length === 0) return;
   const advice = "Start it with the settings of the other members. To change a setting, change it on one of them first";
-  throw new QuorateError(
-    "failedPrecondition",
-    "joinRefused",
-    `requests or jobs would fail on this member: ${lacking.join("; ")}. ${advice}`,
-  );
+  throw errJoinRefused(`requests or jobs would fail on this member: ${lacking.join("; ")}. ${advice}`);
 }
+
+const errJoinRefused = (message: string): QuorateError => new QuorateError("failedPrecondition", "joinRefused", message);
 
 /**
  * Describes each setting with which a member could do less than every other. One match is enough, because of rolling changes.

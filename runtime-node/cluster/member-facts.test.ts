@@ -34,7 +34,7 @@ test("a peer's clock is compared with the midpoint of the request", async () => 
 });
 
 test.each([
-  ["refuses the question, as those of releases before 0.2 do", () => Promise.reject(new Error("not the leader"))],
+  ["refuses the question", () => Promise.reject(new Error("not the leader"))],
   ["says something else", () => ({ version: 3 })],
   ["says nothing", () => null],
 ])("a member that %s has no status", async (_, respond) => {

@@ -50,7 +50,7 @@ export function leaseFacts(replica: Replica, max: number): NonNullable<MemberFac
 
 /**
  * Fetches a member's status.
- * @param own returns the local status @returns undefined if the peer does not respond, or its release does not support the request
+ * @param own returns the local status @returns undefined if the peer does not respond
  */
 export async function fetchMemberFacts(
   id: string,

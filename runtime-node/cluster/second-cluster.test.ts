@@ -18,7 +18,7 @@ async function prepareMembers(): Promise<(n: number, clusterSize: number) => Pro
       "initial-advertise-peer-urls": [peers[n]!],
       "initial-cluster": named.slice(0, clusterSize).join(),
     };
-    const server = await startServer(settings, createLogger("error", false));
+    const server = await startServer(settings, { logger: createLogger("error", false) });
     onTestFinished(() => server.close());
     return server;
   };

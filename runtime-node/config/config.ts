@@ -221,8 +221,7 @@ function variableIn(environment: Readonly<Record<string, string | undefined>>, n
 
 /** `--data-dir` is `ETCD_DATA_DIR`. Settings that were experimental have two. Empty for settings that etcd lacks. */
 function etcdVariablesOf(name: SettingName): string[] {
-  // Releases up to 0.8 read ETCD_HTTP_FAST_PATH.
-  if (metaOf(name).ours && name !== "http-fast-path") return [];
+  if (metaOf(name).ours) return [];
   return [name, formerName(name)].flatMap((one) => (one === undefined ? [] : `ETCD_${upperName(one)}`));
 }
 

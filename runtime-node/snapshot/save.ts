@@ -72,11 +72,7 @@ async function verify(part: string, { endpoint, format = "quorate" }: Access): P
   try {
     const saved = await withSavedState(part, { hashCheck: "required" }, (state): Saved => state);
     if (saved.isOfEtcd === (format === "etcd")) return saved;
-    throw new QuorateError(
-      "unimplemented",
-      "snapshotFailed",
-      `it does not have the format ${format}: the member is of a release before 0.2`,
-    );
+    throw new QuorateError("unimplemented", "snapshotFailed", `it does not have the format ${format}`);
   } catch (error) {
     if (!isQuorateError(error)) throw error;
     throw new QuorateError(

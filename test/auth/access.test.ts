@@ -83,7 +83,7 @@ async function setUp(): Promise<void> {
 
 beforeAll(async () => {
   const settings = { "listen-client-urls": ["http://127.0.0.1:0"], "data-dir": tempDir("access"), "push-hosts": ["push.test"] };
-  server = await startServer(settings, createLogger("error", false));
+  server = await startServer(settings, { logger: createLogger("error", false) });
   url = server.urls[0]!;
   await server.serving;
   await setUp();

@@ -1,5 +1,5 @@
 /** Revoking derived tokens, with the client's function. Authentication is on. */
-import { beforeEach, expect, test, vi } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { revokeToken } from "../../client/tokens/tokens.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { DERIVED_REVOCATIONS_MAX, REVOKED_DESCENDANTS_MAX } from "../../core/access/derived-revocations.ts";
@@ -107,16 +107,6 @@ test.each([
   expect(await statuses(issued, token)).toEqual([200, 401]);
   await revoke(issued);
   expect(await statuses(issued)).toEqual([401]);
-});
-
-test("a member of a release before 0.7 prevents only the revocation of a derived token", async () => {
-  const self = member.members()[0]!;
-  vi.spyOn(member, "members").mockReturnValue([self, { ...self, id: "77", name: "m2", ignoresDerivedRevocations: true }]);
-  const token = await derive();
-  await expect(revoke(token)).rejects.toThrow("the member m2 may run a release before 0.7");
-  expect(await statuses(issued, token)).toEqual([200, 200]);
-  await revoke(issued);
-  await revoke(token);
 });
 
 test.each([

@@ -53,7 +53,7 @@ beforeAll(async () => {
     "audit-log": auditLog,
     "trusted-issuers": JSON.stringify(trusted),
   };
-  server = await startServer(readSettings(flags, {}), createLogger("fatal", false));
+  server = await startServer(readSettings(flags, {}), { logger: createLogger("fatal", false) });
   url = server.urls[0]!;
   await server.serving;
   const v3 = async (path: string, body: object) => {
@@ -179,7 +179,7 @@ test("while the keys cannot be loaded, unknown tokens get a transient error, and
     "data-dir": join(directory, "other"),
     "trusted-issuers": JSON.stringify(trusted),
   };
-  const other = await startServer(readSettings(flags, {}), createLogger("fatal", false));
+  const other = await startServer(readSettings(flags, {}), { logger: createLogger("fatal", false) });
   await other.serving;
   const get = async (path: string, init: RequestInit) => {
     const reply = await fetch(other.urls[0]! + path, init);

@@ -11,7 +11,7 @@ const FAR = "192.0.2.1";
 for (const command of ["link set lo up", `address add ${FAR}/32 dev lo`]) execFileSync("ip", command.split(" "));
 
 const listen = { "listen-client-urls": ["http://0.0.0.0:2379"], "listen-peer-urls": ["http://0.0.0.0:2380"] };
-const server = await startServer({ "data-dir": process.argv[2]!, ...listen }, createLogger("fatal", true));
+const server = await startServer({ "data-dir": process.argv[2]!, ...listen }, { logger: createLogger("fatal", true) });
 await server.serving;
 
 const write = async (host: string): Promise<number> => (await fetch(`http://${host}:2379/v1/kv/k`, { method: "PUT", body: "v" })).status;

@@ -57,7 +57,7 @@ const tokenFor = async (user: string, ...allow: string[]): Promise<string> =>
 
 beforeAll(async () => {
   const settings = { "listen-client-urls": ["http://127.0.0.1:0"], "data-dir": tempDir("recipe-roles"), namespaces: ["guarded"] };
-  server = await startServer(settings, createLogger("error", false));
+  server = await startServer(settings, { logger: createLogger("error", false) });
   url = server.urls[0]!;
   await server.serving;
   await done("", "POST /v3/auth/user/add", { name: "root", password: "pw" });

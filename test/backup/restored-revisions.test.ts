@@ -23,7 +23,7 @@ async function restoreCluster(file: string, size: number): Promise<(() => Promis
       "initial-advertise-peer-urls": peerUrls,
     };
     starts.push(async () => {
-      const server = await startServer({ name, "data-dir": directory, ...addresses }, createLogger("error", false));
+      const server = await startServer({ name, "data-dir": directory, ...addresses }, { logger: createLogger("error", false) });
       onTestFinished(() => server.close());
       return server;
     });

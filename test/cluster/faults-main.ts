@@ -2,11 +2,11 @@
  * Command line for longer runs with random faults: `npm run faults -- [--seed N] [--minutes N]`.
  *
  * It runs in rounds, so that the checks of a long run stay quick. Rounds alternate between a cluster of three and a single member, which
- * start with the data and the program of the first release. It prints each seed and result, and stops at the first round with a violation.
+ * start with the data and the program of the newest release. It prints each seed and result, and stops at the first round with a violation.
  */
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
-import { FIRST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
+import { NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { type FaultRunOptions, faultRun } from "./fault-run.ts";
 
 const ROUND_MINUTES = 5;
@@ -20,8 +20,8 @@ if (!Number.isSafeInteger(firstSeed) || !(minutes >= 0) || !["1", "3", undefined
   console.error("--seed must be an integer, --minutes a number of at least 0, and --size 1 or 3");
   process.exit(2);
 }
-const from = hasRelease(FIRST_RELEASE) ? join(unpackRelease(FIRST_RELEASE), "runtime-node", "quorate.js") : undefined;
-if (from === undefined) console.log(`without upgrades, because this clone lacks ${FIRST_RELEASE}`);
+const from = hasRelease(NEWEST_RELEASE) ? join(unpackRelease(NEWEST_RELEASE), "runtime-node", "quorate.js") : undefined;
+if (from === undefined) console.log(`without upgrades, because this clone lacks ${NEWEST_RELEASE}`);
 const end = performance.now() + minutes * 60_000;
 const totals: Record<string, number> = {};
 

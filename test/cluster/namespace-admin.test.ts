@@ -1,16 +1,11 @@
 /** Limits and deletions of namespaces in a cluster of three real processes. */
-import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { DEFAULT_LIMITS } from "../../core/raft/limits.ts";
-import { NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
-import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 
 const POLL = { timeout: WAIT_TIMEOUT_MS };
-/** A release that has namespaces, but cannot administer them. */
-const EARLIER = "7599b8fe";
 const WRITES_PER_ROUND = 50;
 
 let started: Cluster | undefined;
@@ -68,18 +63,4 @@ test("a member that catches up by a snapshot learns of limits and deletions, and
   await Promise.all(cluster.members.map(({ name }) => cluster.restart(name)));
   for (const url of cluster.urls) await check(url);
   expect((await ask(away!.url, "PUT", "/ns/gone/v1/kv/k", {})).text).toContain('"revision":5');
-});
-
-test.skipIf(!hasRelease(EARLIER))(`changes are refused while a member has release 0.2 (${NEEDS_HISTORY})`, async () => {
-  const earlier = join(unpackRelease(EARLIER), "runtime-node", "quorate.js");
-  const script = (name: string): string => (name === "m3" ? earlier : QUORATE_SCRIPT);
-  const cluster = (started = await Cluster.start({ size: 3, flags: ["--namespaces", "*"], script }));
-  const { url } = cluster.member("m1");
-  await expect.poll(() => ask(url, "PUT", "/ns/orders/v1/kv/k", {}), POLL).toMatchObject({ text: expect.stringContaining('"revision"') });
-  for (const method of ["PUT", "DELETE"]) {
-    const refusal = { status: 409, text: expect.stringContaining("once the upgrade is complete") };
-    expect(await ask(url, method, "/admin/namespaces/orders")).toMatchObject(refusal);
-  }
-  expect(await statusAt(url, "orders")).toMatchObject({ keys: 1 });
-  expect((await ask(cluster.member("m3").url, "GET", "/ns/orders/v1/kv/k")).status).toBe(200);
 });

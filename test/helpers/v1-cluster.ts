@@ -147,7 +147,7 @@ export class V1Cluster implements AsyncDisposable {
     return this.members[0]!.store.revision;
   }
 
-  /** Makes each member handle its requests by itself, as it does under a leader of a release before 0.7. */
+  /** Makes each member handle its requests by itself, as it does when the leader declines them. */
   stopForwarding(): void {
     for (const { forwarding } of this.members) forwarding!.isFollower = () => false;
   }

@@ -30,7 +30,7 @@ async function serveNode(): Promise<Served> {
   const directory = tempDir("namespace-admin");
   const audit = join(directory, "audit.log");
   const flags = { "listen-client-urls": "http://127.0.0.1:0", "data-dir": join(directory, "data"), namespaces: "*", "audit-log": audit };
-  const server = await startServer(readSettings(flags, {}), createLogger("fatal", false));
+  const server = await startServer(readSettings(flags, {}), { logger: createLogger("fatal", false) });
   await server.serving;
   return { url: server.urls[0]!, output: () => readFileSync(audit, "utf8"), stop: () => server.close() };
 }

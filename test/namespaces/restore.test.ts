@@ -11,7 +11,7 @@ import { tempDir } from "../helpers/temp-dir.ts";
 
 async function withServer(directory: string, work: (url: string) => Promise<void>): Promise<void> {
   const flags = { "listen-client-urls": "http://127.0.0.1:0", "data-dir": directory, namespaces: "*" };
-  const server: RunningServer = await startServer(readSettings(flags, {}), createLogger("fatal", false));
+  const server: RunningServer = await startServer(readSettings(flags, {}), { logger: createLogger("fatal", false) });
   try {
     await server.serving;
     await work(server.urls[0]!);

@@ -4,12 +4,8 @@ import { describe, expect, test, vi } from "vitest";
 import * as z from "zod";
 import * as current from "../../client/all.ts";
 import { TestStore } from "../../testing/test-store.ts";
-import { EMPTY, MINUTE, secret, setUp, testRetryControl, url } from "../helpers/job-lab.ts";
+import { EMPTY, MINUTE, secret, testRetryControl, url } from "../helpers/job-lab.ts";
 import { NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
-import { onlyInMatrix } from "../helpers/matrix.ts";
-
-/** The only release that has jobs, but no reports in the responses of its route. */
-const WITHOUT_REPORTS = "f4a63fd9";
 
 const loadSdk = (release: string): Promise<typeof current> => import(join(unpackRelease(release), "client/all.ts"));
 
@@ -18,40 +14,7 @@ async function startStoreOf(release: string): Promise<TestStore> {
   return earlier.TestStore.start();
 }
 
-describe.skipIf(!hasRelease(WITHOUT_REPORTS))(`with the release ${WITHOUT_REPORTS} (${NEEDS_HISTORY})`, () => {
-  test("its route runs jobs that either release has declared, and no check", async () => {
-    const { store, handler, define, sync, enqueue, state } = await setUp();
-    const sdk = await loadSdk(WITHOUT_REPORTS);
-    store.serve(url, define(sdk, z.string()).fetch);
-    await enqueue(5_000);
-    store.serve(url, define(sdk).fetch);
-    expect(await sync()).toBeUndefined();
-    await store.advance(MINUTE);
-    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 1]);
-    await sync(define(sdk));
-    await enqueue(MINUTE);
-    expect([await state(), handler.mock.calls.length]).toMatchObject([EMPTY, 2]);
-  });
-
-  test("the targets that it has declared learn the outcome of a long run from the status, until the next sync", async () => {
-    const { store, handler, define, sync, enqueue, attempts } = await setUp();
-    await sync(define(await loadSdk(WITHOUT_REPORTS)));
-    handler.mockImplementationOnce(() => store.time.sleep(20_000).then(() => Promise.reject(new Error("late"))));
-    await enqueue(MINUTE);
-    expect(await attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", status: 500, response: "Error: late" }]);
-  });
-
-  test("its store has to be upgraded before a sync", async () => {
-    await using store = await startStoreOf(WITHOUT_REPORTS);
-    const jobs = current.defineJobs({ mail: current.job({}, () => {}) }, { client: connectTo(current, store), secret });
-    await expect(store.run(jobs.sync({ url, log: () => {} }))).rejects.toThrow("upgrade it first");
-    expect(store.keys("/quorate/push")).toEqual({});
-  });
-});
-
-const WITH_REPORTS = [...onlyInMatrix("16e4028e", "e37e182e", "4f778c2a", "05ebb5c5", "ac7dc8f2"), NEWEST_RELEASE];
-
-describe.skipIf(!WITH_REPORTS.every(hasRelease)).each(WITH_REPORTS)(`with the release %s (${NEEDS_HISTORY})`, (release) => {
+describe.skipIf(!hasRelease(NEWEST_RELEASE)).each([NEWEST_RELEASE])(`with the release %s (${NEEDS_HISTORY})`, (release) => {
   testRetryControl(() => startStoreOf(release));
 
   test("its app runs jobs with the store of this build", async () => {

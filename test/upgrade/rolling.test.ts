@@ -1,12 +1,11 @@
 /**
- * Members of the first and of the newest release are replaced by this build one at a time while clients write, go back, and are upgraded
- * again. Nothing acknowledged is lost, and all members have the same state after every step. Once the upgrade is complete, the first release
- * is refused by name.
+ * Members of the newest release are replaced by this build one at a time while clients write, go back, and are upgraded again. Older ones
+ * are refused, and upgraded with all members stopped. Nothing acknowledged is lost, and all members have the same state after every step.
  */
 import { Agent } from "node:http";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { ask, base64, callV3, callV3Until, changeMembers } from "../cluster/http.ts";
+import { ask, base64, callV3, callV3Until } from "../cluster/http.ts";
 import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
@@ -24,8 +23,11 @@ const FLAGS = ["--snapshot-count", "100"];
 const WRITES = 20;
 /** Servers are started a dozen times, one after the other. */
 const TEST_MS_MAX = 10 * WAIT_TIMEOUT_MS;
-const COMPLETE = "the upgrade is complete";
-const TOO_OLD = /newer release|too old for this cluster/;
+const COMPLETE = /the upgrade is complete/;
+const TOO_NEW = /newer release|too old for this cluster/;
+const TOO_OLD = /runs a release before 0\.10.*upgrade all members to 0\.10 first, or stop all members/;
+/** The last release that cannot run beside this build. */
+const RELEASE_0_9 = "ac7dc8f2";
 
 type Build = "earlier" | "this";
 
@@ -140,67 +142,96 @@ async function expectHoldReported(url: string): Promise<void> {
   expect(stdout).toContain(`upgrade hold: ends at ${new Date(endMs).toISOString()}`);
 }
 
-describe.skipIf(!hasRelease(FIRST_RELEASE)).each(onlyInMatrix(FIRST_RELEASE))(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
+/** Starts three members of an earlier release, and has clients write to them. */
+async function startOlderCluster(release: string) {
+  const earlier = join(unpackRelease(release), "runtime-node", "quorate.js");
+  const builds = new Map<string, Build>();
+  const env: Record<string, string> = {};
+  const isThis = (name: string): boolean => builds.get(name) === "this";
+  const cluster = await Cluster.start({
+    size: 3,
+    flags: FLAGS,
+    script: (name) => (isThis(name) ? QUORATE_SCRIPT : earlier),
+    env: (name) => (isThis(name) ? env : {}),
+  });
+  onTestFinished(() => cluster.stop());
+  const load = new Load(() => cluster.urls);
+  onTestFinished(() => load.pause());
+  const write = async (): Promise<void> => {
+    load.start();
+    await load.more();
+    await load.pause();
+  };
+  const restart = async (name: string, build: Build, waitReady = true): Promise<void> => {
+    builds.set(name, build);
+    await cluster.restart(name, [], waitReady);
+  };
+  const restartAll = async (build: Build): Promise<void> => {
+    await Promise.all(cluster.members.map(({ process }) => process.kill("SIGTERM")));
+    await Promise.all(NAMES.map((name) => restart(name, build)));
+    await write();
+    await expectSameState(cluster);
+    expect(await load.missingAt(cluster.urls[0]!)).toEqual([]);
+  };
+  const untilLogged = (name: string, text: RegExp): Promise<void> => {
+    const { process } = cluster.member(name);
+    return untilTrue(async () => text.test(process.output()), { what: () => `${name} logs ${text}: ${process.output()}` });
+  };
+  await write();
+  return { cluster, env, write, restart, restartAll, untilLogged };
+}
+
+describe.skipIf(!hasRelease(RELEASE_0_9))(`a cluster of 0.9.0 (${NEEDS_HISTORY})`, () => {
   test(
-    "is upgraded one member at a time under load, and back until the upgrade is complete",
+    "keeps running without a member of this build, which refuses it, and is upgraded with all members stopped",
     async () => {
-      const first = join(unpackRelease(release), "runtime-node", "quorate.js");
-      const builds = new Map<string, Build>();
-      let hold = "72h";
-      const isFirst = (name: string): boolean => builds.get(name) !== "this";
-      const cluster = await Cluster.start({
-        size: 3,
-        flags: FLAGS,
-        script: (name) => (isFirst(name) ? first : QUORATE_SCRIPT),
-        env: (name): Record<string, string> => (isFirst(name) ? {} : { QUORATE_UPGRADE_HOLD: hold }),
-      });
-      const load = new Load(() => cluster.urls);
-      const replaceAll = (build: Build): Promise<void> => replaceMembers(cluster, [load], (name) => builds.set(name, build));
-      try {
-        await replaceAll("this");
-        await expectHoldReported(cluster.urls[0]!);
-        await replaceAll("earlier");
-        hold = "0s";
-        await replaceAll("this");
-        load.start();
-        await untilTrue(async () => cluster.members.every(({ process }) => process.output().includes(COMPLETE)), { what: () => COMPLETE });
-        await load.more();
-        await load.pause();
-        expect(await load.missingAt(cluster.urls[0]!)).toEqual([]);
-        await expectSameState(cluster);
+      const { cluster, write, restart, restartAll, untilLogged } = await startOlderCluster(RELEASE_0_9);
+      await restart("m3", "this", false);
+      await Promise.all(NAMES.map((name) => untilLogged(name, TOO_OLD)));
+      await write();
+      expect((await cluster.statuses(["m3"])).get("m3")).toMatchObject({ leader: "0" });
+      await restart("m3", "earlier");
+      await expectSameState(cluster);
 
-        // From now on, the first release cannot follow. It stops with the reason, and this build continues with the same data.
-        await cluster.member("m3").process.kill("SIGTERM");
-        builds.set("m3", "earlier");
-        await cluster.restart("m3", [], false);
-        expect((await cluster.member("m3").process.exited).code).not.toBe(0);
-        expect(cluster.member("m3").process.output()).toMatch(TOO_OLD);
-        builds.set("m3", "this");
-        await cluster.restart("m3");
+      const { url, peerUrl, dataDir } = await cluster.place("m4");
+      const addresses = ["--listen-client-urls", url, "--listen-peer-urls", peerUrl, "--initial-advertise-peer-urls", peerUrl];
+      const flags = ["--name", "m4", "--data-dir", dataDir, ...addresses, "--join", cluster.urls[0]!];
+      const { stderr } = await runCommand(process.execPath, [QUORATE_SCRIPT, "serve", ...flags]);
+      expect(stderr).toMatch(TOO_OLD);
+      expect((await callV3<{ members: unknown[] }>(agent, cluster.urls[0]!, "/v3/cluster/member/list", {})).members).toHaveLength(3);
 
-        // The same applies to a new member.
-        const place = await cluster.place("m4");
-        await changeMembers(agent, cluster.urls[0]!, "add", { peerURLs: [place.advertised] });
-        const refused = await cluster.join(place, false);
-        expect((await refused.process.exited).code).not.toBe(0);
-        expect(refused.process.output()).toMatch(TOO_OLD);
-        cluster.forget("m4");
-        builds.set("m4", "this");
-        await cluster.join(place);
-        await expectSameState(cluster);
-        expect(await load.missingAt(place.url)).toEqual([]);
-      } finally {
-        await load.pause();
-        await cluster.stop();
-      }
+      await restartAll("this");
     },
     TEST_MS_MAX,
   );
 });
 
-const WITH_JOBS = [...onlyInMatrix("16e4028e", "e37e182e", "4f778c2a", "05ebb5c5", "ac7dc8f2"), NEWEST_RELEASE];
+describe.skipIf(!hasRelease(FIRST_RELEASE)).each(onlyInMatrix(FIRST_RELEASE))(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
+  test(
+    "is upgraded with all members stopped, and back until the upgrade is complete",
+    async () => {
+      const { cluster, env, restart, restartAll, untilLogged } = await startOlderCluster(release);
+      await restart("m3", "this", false);
+      await untilLogged("m3", TOO_OLD);
+      await restartAll("this");
+      await expectHoldReported(cluster.urls[0]!);
+      await restartAll("earlier");
+      env["QUORATE_UPGRADE_HOLD"] = "0s";
+      await restartAll("this");
+      await Promise.all(NAMES.map((name) => untilLogged(name, COMPLETE)));
 
-describe.skipIf(!WITH_JOBS.every(hasRelease)).each(WITH_JOBS)(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
+      // From now on, the first release stops with the reason, and this build continues with the same data.
+      await restart("m3", "earlier", false);
+      expect((await cluster.member("m3").process.exited).code).not.toBe(0);
+      expect(cluster.member("m3").process.output()).toMatch(TOO_NEW);
+      await restart("m3", "this");
+      await expectSameState(cluster);
+    },
+    TEST_MS_MAX,
+  );
+});
+
+describe.skipIf(!hasRelease(NEWEST_RELEASE)).each([NEWEST_RELEASE])(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
   test(
     "is upgraded, rolled back and upgraded again while jobs and locks are in use",
     async () => {

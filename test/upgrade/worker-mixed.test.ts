@@ -15,8 +15,6 @@ import { untilTrue } from "../helpers/until-ready.ts";
 import { quorate } from "../remote/cli.ts";
 
 const THIS_BUILD = "this build";
-/** The last release that cannot revoke a derived token alone, and has no maintenance mode. */
-const LIMITED_RELEASE = "e37e182e";
 const OWNER: string = WORKER_VARS.ADMIN_TOKEN;
 
 /** The release of each part. The app's client has that of the Worker. */
@@ -120,23 +118,22 @@ describe.skipIf(workerd === undefined || !hasRelease(NEWEST_RELEASE)).each([
     expect([await statusWith(token), await statusWith(next)]).toEqual([401, 200]);
   });
 
-  test("revokes a derived token or refuses to, and keeps its parent valid", async () => {
+  test("revokes a derived token, and keeps its parent valid", async () => {
     const allow = ["services:orders:read"];
     const issued = await call("POST", "/ns/shop/v1/tokens", JSON.stringify({ user: "app", allow, ttl: "1h" }));
     const parent = (JSON.parse(issued) as { token: string }).token;
     const derived = await attenuate(parent, { allow });
     const outcome = await revokeToken(`${server.url}/ns/shop`, derived).then(() => "revoked", String);
-    const expected = previous === LIMITED_RELEASE ? [expect.stringContaining("upgrade it first"), 200] : ["revoked", 401];
-    expect([outcome, await statusWith(derived)]).toEqual(expected);
+    expect([outcome, await statusWith(derived)]).toEqual(["revoked", 401]);
     expect(await statusWith(parent)).toBe(200);
   });
 
-  test("takes an instance out of traffic or refuses to", async () => {
+  test("takes an instance out of traffic", async () => {
     await call("PUT", "/ns/shop/v1/services/mail/a?ttl=1h", '{"address":"127.0.0.1","port":1}');
     const command = quorate(`${server.url}/ns/shop`, "service", "maintenance", "mail", "a", "--token", OWNER);
     const outcome = await command.then(() => "done", String);
     const isListed = (await call("GET", "/ns/shop/v1/services/mail?status=passing")).includes("127.0.0.1");
-    expect([outcome, isListed]).toEqual(previous === LIMITED_RELEASE ? [expect.stringMatching(/upgrade/i), true] : ["done", false]);
+    expect([outcome, isListed]).toEqual(["done", false]);
   });
 
   test("continues when the namespaces get the deployed code before the directory", async () => {

@@ -100,7 +100,7 @@ describe.each([
   async function start(more: Parameters<typeof startServer>[0] = {}): Promise<RunningServer> {
     const listening = { "listen-client-urls": ["http://127.0.0.1:0"], "host-whitelist": ["127.0.0.1"], "http-fast-path": fastPath };
     const settings = { ...listening, "data-dir": tempDir("calls"), namespaces: ["*"], ...more };
-    const started = await startServer(settings, createLogger("error", false));
+    const started = await startServer(settings, { logger: createLogger("error", false) });
     await started.serving;
     return started;
   }

@@ -18,7 +18,7 @@ const BATCH = { method: "POST", body: JSON.stringify({ calls: [{ method: "PUT", 
 let server: RunningServer;
 beforeAll(async () => {
   const settings = { "listen-client-urls": ["http://127.0.0.1:0"], "data-dir": tempDir("proxies"), namespaces: ["*"] };
-  server = await startServer(settings, createLogger("error", false));
+  server = await startServer(settings, { logger: createLogger("error", false) });
   await server.serving;
 });
 afterAll(() => server.close());

@@ -4,7 +4,6 @@ import { AuthorisedMember } from "../../core/access/authorised-member.ts";
 import { judgeRecords, recordBytes } from "../../core/replica/record-space.ts";
 import { DEDUP_PREFIX } from "../../core/recipes/dedup.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
-import type { SeenFacts } from "../../core/replica/member-facts.ts";
 import type { Member } from "../../core/replica/member.ts";
 import type { KeyValue } from "../../core/store/command.ts";
 import { versionBytes } from "../../core/store/mvcc/version.ts";
@@ -13,7 +12,6 @@ import { signIn } from "../helpers/deployment.ts";
 import { V1Cluster } from "../helpers/v1-cluster.ts";
 
 const QUOTA_BYTES = 40_000;
-const UPGRADED = { readsRecordOwners: true } as SeenFacts;
 const ADDITIONS = [
   ["POST", "/v1/queues/q", "job"],
   ["POST", "/v1/topics/t", "event"],
@@ -29,13 +27,6 @@ function add(cluster: V1Cluster, key: string, member = 0, headers = {}): Promise
   return cluster.request("POST", "/v1/counters/c", { add: 1 }, { "idempotency-key": key, ...headers })(member);
 }
 
-/** Lets the first member learn what its peers report. */
-async function report(cluster: V1Cluster, facts: SeenFacts | undefined): Promise<void> {
-  cluster.facts = facts;
-  await cluster.time.sleep(5_000);
-  await add(cluster, `at ${cluster.time.now}`);
-}
-
 function setQuota({ store }: Member, bytes: number): void {
   Object.assign(store, { quotaBytes: bytes, clusterQuotaBytes: () => bytes });
 }
@@ -49,24 +40,19 @@ async function fillShare(cluster: V1Cluster): Promise<Response> {
   }
 }
 
-test("a key takes one record once all members have reported that they read its owner, and two before", () =>
+test("a key takes one record", () =>
   V1Cluster.run(async (cluster) => {
-    const recordsAdded = async (facts: SeenFacts | undefined): Promise<number> => {
-      await report(cluster, facts);
-      const before = recordsIn(cluster).length;
-      await add(cluster, `after ${before}`);
-      return recordsIn(cluster).length - before;
-    };
-    expect([await recordsAdded(undefined), await recordsAdded({} as SeenFacts), await recordsAdded(UPGRADED)]).toEqual([2, 2, 1]);
+    const before = recordsIn(cluster).length;
+    await add(cluster, "key");
+    expect(recordsIn(cluster)).toHaveLength(before + 1);
   }));
 
 test("a single record answers the repeats of its owner, and does not suppress another caller", () =>
   V1Cluster.run(async (cluster) => {
-    await report(cluster, UPGRADED);
     const totals: unknown[] = [];
     for (const member of [0, 1, 2])
       for (const caller of [{}, signIn("root")]) totals.push(await (await add(cluster, "same", member, caller)).json());
-    expect(totals).toMatchObject([2, 3, 2, 3, 2, 3].map((value) => ({ value })));
+    expect(totals).toMatchObject([1, 2, 1, 2, 1, 2].map((value) => ({ value })));
   }));
 
 test("at half of the quota, only additions with a new key are refused, until older keys expire", () =>
@@ -80,7 +66,6 @@ test("at half of the quota, only additions with a new key are refused, until old
       return replies;
     };
     const allOk = ADDITIONS.map(() => ({ ok: true }));
-    await report(cluster, UPGRADED);
     const first = await sendAll("first", 0);
     expect(first).toMatchObject(allOk);
 

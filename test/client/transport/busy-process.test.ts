@@ -34,7 +34,7 @@ let proxy: (path: string, forward: () => Promise<Response>) => Promise<Response>
 
 async function start(): Promise<RunningServer> {
   const settings = { "listen-client-urls": ["http://127.0.0.1:0"], "data-dir": tempDir("busy") };
-  const started = await startServer(settings, createLogger("error", false));
+  const started = await startServer(settings, { logger: createLogger("error", false) });
   await started.serving;
   return started;
 }

@@ -2,7 +2,7 @@
  * Requests that run at the leader, wherever they arrive. If each member read and compared the same key, the leader would see every change
  * first, and followers would lose nearly all races. In one place, the requests are queued or combined instead.
  *
- * The follower authenticates and validates the request. If the leader declines it, or runs a release before 0.7, the follower handles it.
+ * The follower authenticates and validates the request. If the leader declines it, the follower handles it.
  */
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { type QuorateError, errInvalidAuthToken } from "../../../errors.ts";

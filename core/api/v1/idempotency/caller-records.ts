@@ -2,11 +2,11 @@
  * Keeps the dedup records of different callers apart (core/recipes/dedup.ts), so that one caller's idempotency key never suppresses the
  * request of another.
  *
- *     <record>             the shared record, which clients that run recipes and releases before 0.3 use
+ *     <record>             the shared record, which clients that run recipes use
  *     <record>/<sender>    the record of one caller, with the same value
  *
  * The first caller with a key writes the shared record, so that its retry is recognised wherever it runs. Later callers write their own.
- * The shared record names its owner in its content type, `by/<start of the sender>`, which earlier releases ignore. They write the owner's
+ * The shared record names its owner in its content type, `by/<start of the sender>`. Releases before 0.10 have stored the owner's
  * record in the same revision instead. A shared record with neither has an unknown owner, and counts for all callers.
  */
 import { type Bytes, prefixEnd } from "../../../bytes/bytes.ts";
@@ -22,11 +22,8 @@ const SENDER_CHARS = 32;
 const OWNER_PREFIX = "by/";
 const OWNER_CHARS = 16;
 
-/**
- * The layout of a caller's records.
- * @param namesOwner whether all members read the owner of a shared record. One that does not would apply the record to all callers
- */
-export async function recordsOfCaller(caller: Caller, namesOwner: boolean): Promise<DedupLayout> {
+/** The layout of a caller's records. */
+export async function recordsOfCaller(caller: Caller): Promise<DedupLayout> {
   const sender = (await sha256(senderOf(caller))).slice(0, SENDER_CHARS);
   const owner = (OWNER_PREFIX + sender.slice(0, OWNER_CHARS)) as Bytes;
   const withOwner = (write: Operation): Operation => (write.op === "put" ? { ...write, contentType: owner } : write);
@@ -36,7 +33,7 @@ export async function recordsOfCaller(caller: Caller, namesOwner: boolean): Prom
     let isTakenByOther = false;
     const both: DedupParts = {
       compare: [...shared.compare, ...own.compare],
-      record: (result) => (namesOwner ? shared.record(result).map(withOwner) : [...shared.record(result), ...own.record(result)]),
+      record: (result) => shared.record(result).map(withOwner),
       reads: [rangeOp({ key, end: prefixEnd(key) })],
       recorded: (found) => {
         const mine = found.find((kv) => kv.key === ownKey);

@@ -14,7 +14,6 @@ import { IDEMPOTENCY_KEY, commandSessions, isRequestId, leaseOfSession, replySes
 import { planDeduplication } from "./plan.ts";
 import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "../../../replica/record-space.ts";
 import { type Delivery, RepeatedRequests } from "./repeated-requests.ts";
-import { PeerSupport } from "../framework/peer-support.ts";
 
 interface KeyedRequest {
   readonly operation: Operation;
@@ -34,16 +33,11 @@ const WARNING_INTERVAL_MS = 3_600_000;
 export class Deduplicator {
   readonly #services: V1Services;
   readonly #repeatedRequests: RepeatedRequests;
-  /** A member that does not know fingerprints with headers would refuse a retry as a different request. */
-  readonly #fingerprints: PeerSupport;
-  readonly #recordOwners: PeerSupport;
   readonly #warnedAtMs = { near: -Infinity, full: -Infinity };
 
   constructor(services: V1Services) {
     this.#services = services;
     this.#repeatedRequests = new RepeatedRequests(services);
-    this.#fingerprints = new PeerSupport(services, "fingerprintsHeaders");
-    this.#recordOwners = new PeerSupport(services, "readsRecordOwners", false);
   }
 
   /** Runs the handler of an operation, or returns the outcome of an earlier delivery. */
@@ -66,8 +60,7 @@ export class Deduplicator {
     const isGenerated = isRequestId(key);
     // The session of a request ID may hold the reply, so the commands need another one.
     const name = isGenerated && operation.recordsReply !== undefined ? `commands of ${key}` : key;
-    const includesHeaders = !isGenerated && (await this.#fingerprints.current());
-    const { once, otherFingerprint } = await commandSessions(call, sender, name, includesHeaders);
+    const { once, otherFingerprint } = await commandSessions(call, sender, name, !isGenerated);
     return withEitherFingerprint(store, once, otherFingerprint, (session) =>
       operation.handle(new CheckedCall({ ...call, once: session, otherFingerprint }, call)),
     );
@@ -78,7 +71,7 @@ export class Deduplicator {
     // A password is ignored while authentication is off.
     const hasOwnRecords = sender.scope !== undefined || (this.#services.member.store.auth.enabled && sender.user !== "");
     if (!isRequestId(key)) {
-      const layout = hasOwnRecords ? await recordsOfCaller(sender, this.#recordOwners.lastKnown()) : singleRecord;
+      const layout = hasOwnRecords ? await recordsOfCaller(sender) : singleRecord;
       call.context.dedup = this.#withinShare(layout, call);
     }
     const run = (): Promise<ApiReply> => this.#runInSession(keyed);

@@ -1,4 +1,4 @@
-/** Deduplication in clusters with members of releases before 0.3, and at the state-machine versions that record no replies. */
+/** Deduplication at the state-machine versions that record no replies. */
 import { errTimeout, isReason } from "../../../errors.ts";
 import { DEDUP_PREFIX } from "../../../recipes/dedup.ts";
 import { keysUnder, txnOf } from "../../../recipes/requests.ts";

@@ -65,7 +65,7 @@ function toSequence(digest: Bytes): number {
 /**
  * The session for the commands of a request. Its sequence number is the fingerprint, so the store refuses a different request of the sender
  * with the same key. Hashing keeps the name of the session within its limits, whatever key the client chooses.
- * @param includesHeaders false for the fingerprint of releases before 0.4, which covers only the method, the URL and the body
+ * @param includesHeaders false covers only the method, the URL and the body, as in all sessions that releases before 0.4 have stored
  * @returns also the fingerprint that was not chosen
  */
 export async function commandSessions(
@@ -82,7 +82,7 @@ export async function commandSessions(
     sha256(contentOf(call.request)).then(toSequence),
     nameSession(caller.user ?? ""),
   ]);
-  // Members of releases before 0.4 use the user's session for tokens too, so a retry must look there during an upgrade and just after it.
+  // Before state-machine version 8, tokens use their user's session too, so a retry must look there during an upgrade and just after it.
   const isOfUser =
     (caller.scope === undefined && caller.identity === undefined) ||
     store.rules < TENANT_STATE_VERSION ||

@@ -44,16 +44,6 @@ test("additions on two members get distinct totals", async () => {
   expect(totals.toSorted((a, b) => Number(a) - Number(b))).toEqual(Array.from({ length: 60 }, (_, n) => BigInt(2 * (n + 1))));
 });
 
-test("a member with higher latency to the log is not starved while another keeps adding", async () => {
-  const [near, far] = [lab.client(), lab.client()];
-  [near.latencyMs, far.latencyMs] = [() => 2, () => 3];
-  const adds = new CounterAdds(() => true);
-  const busy = Array.from({ length: 200 }, () => adds.add(near.context, "c", 1n, { isAlone: true }));
-  await lab.advance(20);
-  const [total] = await all([new CounterAdds().add(far.context, "c", 1n), ...busy]);
-  expect(total).toBeLessThan(50n);
-});
-
 test("bounds apply to a single addition, and do not cause others to be refused", async () => {
   const { context } = lab.client();
   const adds = new CounterAdds();

@@ -21,13 +21,8 @@ type Batch = readonly Batched<Addition, Count>[];
 
 export class CounterAdds {
   /** A counter has one key per shard. */
-  readonly #writes: SharedWrites<Addition, Count>;
+  readonly #writes = new SharedWrites<Addition, Count>();
   #added = 0;
-
-  /** @param hasOthers see `SharedWrites` */
-  constructor(hasOthers = (): boolean => false) {
-    this.#writes = new SharedWrites(hasOthers);
-  }
 
   /**
    * Adds `n` to a counter, unless the client disconnects while it is queued. The note of its record is its total.

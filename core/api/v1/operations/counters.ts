@@ -9,7 +9,7 @@ import { operation } from "../framework/operation.ts";
 import { empty, etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import { competesWithPeers, sharingOf } from "./shared-writes.ts";
+import { sharingOf } from "./shared-writes.ts";
 import { GROUPS } from "./operation-groups.ts";
 
 const params = z.object({ name: nameParam });
@@ -21,7 +21,7 @@ const pendingAdds = new WeakMap<V1Services, CounterAdds>();
 
 function addsOf(services: V1Services): CounterAdds {
   let adds = pendingAdds.get(services);
-  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds(competesWithPeers(services))));
+  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds()));
   return adds;
 }
 

@@ -38,7 +38,7 @@ interface Group {
 const GROUP_SUBJECTS_MAX = 64;
 
 export class LimitTakes {
-  readonly #writes: SharedWrites<Take, Taken>;
+  readonly #writes = new SharedWrites<Take, Taken>();
   readonly #scheduler: Scheduler;
   /** The groups that can still be joined. */
   readonly #gathering = new Map<string, Group>();
@@ -47,10 +47,8 @@ export class LimitTakes {
   /** How many batches are being decided, by their `permissions`. */
   readonly #deciding = new Map<string | undefined, number>();
 
-  /** @param hasOthers see `SharedWrites` */
-  constructor(scheduler: Scheduler, hasOthers: () => boolean) {
+  constructor(scheduler: Scheduler) {
     this.#scheduler = scheduler;
-    this.#writes = new SharedWrites(hasOthers);
   }
 
   /**

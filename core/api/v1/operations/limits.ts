@@ -15,7 +15,7 @@ import { etagOf, json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
 import { LimitTakes, authorOf, takenIn } from "./limit-takes.ts";
 import { ruleInQuery } from "./limit-subjects.ts";
-import { competesWithPeers, sharingOf } from "./shared-writes.ts";
+import { sharingOf } from "./shared-writes.ts";
 import { GROUPS } from "./operation-groups.ts";
 import { withUnit } from "../../../recipes/durations.ts";
 
@@ -46,7 +46,7 @@ const pendingTakes = new WeakMap<V1Services, LimitTakes>();
 
 function takesOf(services: V1Services): LimitTakes {
   let takes = pendingTakes.get(services);
-  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(services.scheduler, competesWithPeers(services))));
+  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(services.scheduler)));
   return takes;
 }
 

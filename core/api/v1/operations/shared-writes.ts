@@ -11,8 +11,6 @@ import { extrasOp } from "../../../recipes/requests.ts";
 import type { Operation } from "../../../store/command.ts";
 import { GuardedStore } from "../framework/guarded-store.ts";
 import type { Call } from "../framework/operation.ts";
-import { PeerSupport } from "../framework/peer-support.ts";
-import type { V1Services } from "../framework/services.ts";
 import { withClusterPermit } from "../../../recipes/permits.ts";
 
 /** Who may share a write. */
@@ -40,32 +38,14 @@ export interface BatchWriter<Item, Result> {
 
 /** Keeps the records of one log entry to about a hundred kilobytes. */
 const BATCH_REQUESTS_MAX = 500;
-/**
- * During an upgrade, each member writes by itself. The leader learns each value first and would win every comparison. So after this many
- * consecutive batches, a member backs off for a fraction of the time that they took.
- */
-const BATCHES_BEFORE_BACKOFF = 16;
-const BACKOFF_FRACTION = 1 / 4;
-const BACKOFF_MS_MAX = 500;
 
 export class SharedWrites<Item extends SharedWrite, Result> {
-  readonly #hasOthers: () => boolean;
   readonly #batcher = new KeyedBatcher<Item, Result>();
-
-  /** @param hasOthers whether other members write the same keys */
-  constructor(hasOthers: () => boolean) {
-    this.#hasOthers = hasOthers;
-  }
 
   /** Writes a request, unless its client disconnects while it is queued. @param writer used until the key is idle again */
   submit(key: string, item: Item, writer: BatchWriter<Item, Result>, client?: Client): Promise<Result> {
     const { host } = item.context;
-    let [sent, sinceMs] = [0, 0];
     const send: SendBatch<Item, Result> = async (take) => {
-      if (sent++ % BATCHES_BEFORE_BACKOFF === 0) {
-        if (sent > 1 && this.#hasOthers()) await host.sleep(Math.min(BACKOFF_MS_MAX, (host.monotonicMs() - sinceMs) * BACKOFF_FRACTION));
-        sinceMs = host.monotonicMs();
-      }
       await withClusterPermit(host, `write ${key}`, async () => {
         const batch = take(fitting(writer.canJoin));
         if (batch.length > 0) await writeBatch(batch, writer);
@@ -124,10 +104,4 @@ export function recordsOf(batch: readonly { readonly item: SharedWrite }[], note
 /** Requests share a write if they have the same user and token, and no guard. */
 export function sharingOf({ permissionsKey, store }: Call): Sharing {
   return { permissions: permissionsKey, isAlone: store instanceof GuardedStore };
-}
-
-/** Returns a test for whether another member runs a release before 0.7, which does not leave these writes to the leader. */
-export function competesWithPeers(services: V1Services): () => boolean {
-  const forwarding = new PeerSupport(services, "forwardsRequests");
-  return () => !forwarding.lastKnown();
 }

@@ -1,14 +1,6 @@
 /** Operations for scoped tokens: see core/tokens. */
 import * as z from "zod";
-import {
-  QuorateError,
-  errBadField,
-  errInvalidAuthToken,
-  errUnsupported,
-  errUserNotFound,
-  isQuorateError,
-  isReason,
-} from "../../../errors.ts";
+import { QuorateError, errBadField, errInvalidAuthToken, errUserNotFound, isQuorateError, isReason } from "../../../errors.ts";
 import { afterWrite } from "../../../recipes/retry.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { REVOCATIONS_WHEN_FULL_MAX, countRevocations } from "../../../store/revocation-list.ts";
@@ -16,7 +8,7 @@ import type { StoreView } from "../../../store/store-view.ts";
 import { checkAdmin } from "../../../access/authorised-member.ts";
 import { checkUser, isAdministrator } from "../../../access/before-proposing.ts";
 import { type Caller, nameOf } from "../../../access/caller.ts";
-import { admitDerivedRevocation, checkMembersRevokeDerived } from "../../../access/derived-revocations.ts";
+import { admitDerivedRevocation } from "../../../access/derived-revocations.ts";
 import { TEMPORARY_MS_MAX } from "../../../access/app-token.ts";
 import { type TokenRef, isRevoked, pathOf, prepareRevocationCheck, revokeToken } from "../../../access/revoked-tokens.ts";
 import { scopedTokenIn } from "../../../access/scoped-tokens.ts";
@@ -96,18 +88,10 @@ const create = operation("POST", "/v1/tokens", () => ({
   },
 }));
 
-/**
- * Checks a request that concerns the tokens of a named user.
- * @throws QuorateError permissionDenied; unsupported if a member would keep accepting the tokens that it ends
- */
-async function checkManagesTokens({ member, factsOf }: V1Services, caller: Caller): Promise<void> {
+/** Checks a request that concerns the tokens of a named user. @throws QuorateError permissionDenied */
+async function checkManagesTokens({ member }: V1Services, caller: Caller): Promise<void> {
   await member.readBarrier();
   checkAdmin(member, caller);
-  // Token generations and this fact came with the same release. A member that is down must not prevent a revocation.
-  const peers = member.members().filter(({ id }) => id !== member.memberId);
-  const facts = await Promise.all(peers.map(async ({ id }) => factsOf?.(id)));
-  if (facts.some((one) => one !== undefined && one.jobProblems === undefined))
-    throw errUnsupported("a member runs a release before 0.4, which cannot end the tokens of a user: upgrade all members first");
 }
 
 /** Returns the caller's tag if the token will act as another user; otherwise an empty text. */
@@ -218,7 +202,7 @@ async function explainRefusal(services: V1Services, token: string): Promise<Quor
   return new QuorateError("permissionDenied", "permissionDenied", problem);
 }
 
-/** Adds a token to the revocation list. @throws QuorateError noSpace, unsupported */
+/** Adds a token to the revocation list. @throws QuorateError noSpace */
 async function addEntry(services: V1Services, caller: Caller, token: TokenRef & { readonly exp: number }): Promise<void> {
   const { member, wallMs } = services;
   // Root writes the entry, but only while the caller is valid. The revocation itself may end the caller's token.
@@ -227,9 +211,7 @@ async function addEntry(services: V1Services, caller: Caller, token: TokenRef & 
   const isListed = isRevoked(member.store, token);
   if (!isListed) checkRoomFor(caller, member.store);
   if (!token.derivation) return write();
-  if (isRevoked(member.store, { id: token.id })) return; // every release enforces that
-  checkMembersRevokeDerived(member);
-  if (isListed) return;
+  if (isListed || isRevoked(member.store, { id: token.id })) return;
   return isUnscopedAdmin(caller, member.store) ? write() : admitDerivedRevocation(member, token, write);
 }
 
