@@ -4,6 +4,7 @@ import { nextTick } from "../adapters/cron/next-tick.ts";
 import { IdbLogStorage, type LockPort, storageEstimate } from "../adapters/idb-storage/idb-log-storage.ts";
 import { after, every, randomBytes, randomId } from "../adapters/web-platform/host.ts";
 import { Authenticator } from "../core/access/authenticator.ts";
+import { hexOf } from "../core/bytes/digest.ts";
 import { createApp, bodyBytesMaxFor } from "../core/api/app/create-app.ts";
 import { storeApis } from "../core/api/app/store-apis.ts";
 import { LATE_TIMER_TOLERANCE_MS } from "../core/leader/schedule-runner.ts";
@@ -85,7 +86,7 @@ export class BrowserMember {
     });
     const member = this.replica;
     const onError = (error: unknown): void => onNotice("warn", "a request failed", { error: String(error) });
-    const randomToken = (): string => Array.from(randomBytes(16), (byte) => byte.toString(16).padStart(2, "0")).join("");
+    const randomToken = (): string => hexOf(randomBytes(16));
     const authenticator = new Authenticator({ member, passwords, randomToken, monotonicMs, wallMs });
     const v1: V1Deps = {
       member,

@@ -35,3 +35,19 @@ const EQUALS = 0x3d;
 export function encodeBase64(bytes: Bytes): string {
   return btoa(bytes);
 }
+
+/** Encodes base64url without padding. The client needs it too, and has no dependencies. */
+export function encodeBase64Url(bytes: Bytes): string {
+  return btoa(bytes).replace(/\+/g, "-").replace(/\//g, "_").replace(/=+$/, "");
+}
+
+/** Decodes base64url without padding or unused bits, so that each value has only one encoding. */
+export function decodeBase64Url(text: string): Bytes | undefined {
+  if (!/^[A-Za-z0-9_-]*$/.test(text)) return undefined;
+  try {
+    const bytes = atob(text.replace(/-/g, "+").replace(/_/g, "/")) as Bytes;
+    return encodeBase64Url(bytes) === text ? bytes : undefined;
+  } catch {
+    return undefined; // invalid length
+  }
+}

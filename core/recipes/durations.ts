@@ -17,6 +17,9 @@ const FULL_WIDTH = /[\uff01-\uff5e]/g;
 /** Bounds the work for text from a request. */
 const LENGTH_MAX = 256;
 
+/** @internal Replaces full-width characters. Normalising the whole text would also turn `10²` into `102`. */
+export const withoutFullWidth = (text: string): string => text.replace(FULL_WIDTH, (letter) => letter.normalize("NFKC"));
+
 /**
  * Parses text such as `300ms`, `1.5h`, `1d 12h` or `5 M`.
  * @param defaultUnit of a number that has none. Without it, only zero needs no unit.
@@ -25,7 +28,7 @@ const LENGTH_MAX = 256;
 export function parseDuration(text: string, defaultUnit?: Unit): number | undefined {
   const trimmed = text.trim();
   if (trimmed === "" || trimmed.length > LENGTH_MAX) return undefined;
-  const plain = trimmed.replace(FULL_WIDTH, (letter) => String.fromCharCode(letter.charCodeAt(0) - 0xfee0)).toLowerCase();
+  const plain = withoutFullWidth(trimmed).toLowerCase();
   if (plain === "0") return 0;
   if (defaultUnit !== undefined && /^\d+(\.\d+)?$/.test(plain)) return Number(plain) * UNIT_MS[defaultUnit];
   let ms = 0;

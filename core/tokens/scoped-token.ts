@@ -7,6 +7,7 @@
  *
  * The signing key belongs to the cluster. These functions run in the server, in the client and in browsers.
  */
+import { decodeBase64Url, encodeBase64Url } from "../bytes/base64.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../bytes/bytes.ts";
 import { sha256 } from "../bytes/digest.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
@@ -80,7 +81,7 @@ export async function mintToken(key: TokenKey, root: Omit<Root, "kid">): Promise
   checkRestriction(root);
   const whole: Root = { ...root, kid: key.id };
   const block = encodeBlock(whole);
-  const token = `${MARK}.${block}.${toBase64Url(await sign(secretsOf(key)[0]!, `${MARK}.${block}`))}`;
+  const token = `${MARK}.${block}.${encodeBase64Url(await sign(secretsOf(key)[0]!, `${MARK}.${block}`))}`;
   checkTokenLength(token.length);
   return token;
 }
@@ -92,7 +93,7 @@ export async function attenuate(token: string, restriction: Restriction): Promis
   const { blocks, signature } = split(token);
   if (blocks.length === BLOCKS_MAX) throw errBadField("token", `token: must have fewer than ${BLOCKS_MAX} blocks to be narrowed further`);
   const block = encodeBlock(restriction, randomWhitespace());
-  const narrower = `${MARK}.${[...blocks, block].join(".")}.${toBase64Url(await sign(signature, block))}`;
+  const narrower = `${MARK}.${[...blocks, block].join(".")}.${encodeBase64Url(await sign(signature, block))}`;
   if (narrower.length > TOKEN_CHARS_MAX) throw errBadField("token", `token: would be longer than ${TOKEN_CHARS_MAX} characters`);
   return narrower;
 }
@@ -146,7 +147,7 @@ function checkRestriction(restriction: Restriction): void {
 
 function split(token: string): { blocks: string[]; signature: Bytes } {
   const parts = token.split(".");
-  const signature = fromBase64Url(parts.at(-1) ?? "");
+  const signature = decodeBase64Url(parts.at(-1) ?? "");
   if (parts[0] !== MARK || parts.length < 3 || signature?.length !== 32) throw errBadField("token", "token: must be a scoped token");
   return { blocks: parts.slice(1, -1), signature };
 }
@@ -161,11 +162,11 @@ function randomWhitespace(): string {
 }
 
 function encodeBlock(block: Restriction, nonce = ""): string {
-  return toBase64Url(utf8Encode(JSON.stringify(block) + nonce));
+  return encodeBase64Url(utf8Encode(JSON.stringify(block) + nonce));
 }
 
 function decodeBlock(text: string): unknown {
-  const bytes = fromBase64Url(text);
+  const bytes = decodeBase64Url(text);
   if (bytes === undefined) throw errBadField("token", "token: must be a scoped token");
   try {
     return JSON.parse(utf8Decode(bytes));
@@ -207,19 +208,4 @@ async function sign(secret: Bytes, text: string): Promise<Bytes> {
 async function isSigned(secret: Bytes, text: string, signature: Bytes): Promise<boolean> {
   const key = await crypto.subtle.importKey("raw", toUint8Array(secret), HMAC, false, ["verify"]);
   return crypto.subtle.verify("HMAC", key, toUint8Array(signature), toUint8Array(text as Bytes));
-}
-
-function toBase64Url(bytes: Bytes): string {
-  return btoa(bytes).replace(/\+/g, "-").replace(/\//g, "_").replace(/=+$/, "");
-}
-
-/** Decodes base64url without padding or unused bits, so that each value has only one encoding. */
-function fromBase64Url(text: string): Bytes | undefined {
-  if (!/^[A-Za-z0-9_-]*$/.test(text)) return undefined;
-  try {
-    const bytes = atob(text.replace(/-/g, "+").replace(/_/g, "/")) as Bytes;
-    return toBase64Url(bytes) === text ? bytes : undefined;
-  } catch {
-    return undefined; // invalid length
-  }
 }

@@ -2,6 +2,7 @@
  * Unicode characters that word processors, web pages and Asian keyboards substitute for ASCII. They look the same, so error messages must
  * name them.
  */
+import { withoutFullWidth } from "../../core/recipes/durations.ts";
 
 const KINDS: readonly (readonly [pattern: RegExp, name: string, instead: string])[] = [
   [/[“”„‟«»]/, "a typographic quote", '"'],
@@ -32,5 +33,5 @@ export const hasTypographicQuotes = (text: string): boolean => /^[“”„‟�
  * letters are distinct.
  */
 export function plainText(text: string): string {
-  return text.trim().replaceAll(/[\uff01-\uff5e]/g, (letter) => String.fromCharCode(letter.charCodeAt(0) - 0xfee0));
+  return withoutFullWidth(text.trim());
 }

@@ -1,4 +1,5 @@
 /** Declares, reads and changes the push target of a queue. See target-keys.ts for its keys, and push-runner.ts for the deliveries. */
+import { hexOf } from "../../bytes/digest.ts";
 import { type Bytes, EMPTY } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { errAbsent, isQuorateError } from "../../errors.ts";
@@ -165,7 +166,7 @@ export async function planTarget(
   if (declaration.secret !== undefined) checkSecret(declaration.secret);
   const { target: old, secrets, compare } = await readCurrent(context, queue, options);
   const secret = declaration.secret ?? secrets?.secret ?? newSecret(context.host);
-  const nonce = old?.nonce ?? Array.from(context.host.randomBytes(12), (byte) => byte.toString(16).padStart(2, "0")).join("");
+  const nonce = old?.nonce ?? hexOf(context.host.randomBytes(12));
   const target = { paused: false, lastError: null, revision: 0, ...old, queue, settings, hasAccess, author, nonce, problem: null };
   const isSame = old?.problem === null && isSameAuthor(old.author, author) && jsonValue(old.settings) === jsonValue(settings);
   const isChanged =

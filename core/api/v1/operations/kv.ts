@@ -1,5 +1,6 @@
 /** Operations for keys and values: the body is the value, and the ETag is the revision of the key. */
 import * as z from "zod";
+import { decodeBase64Url, encodeBase64Url } from "../../../bytes/base64.ts";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../bytes/utf8.ts";
 import { errBadField, errKeyAbsent, isReason } from "../../../errors.ts";
@@ -168,16 +169,13 @@ interface Cursor {
 }
 
 function writeCursor({ from, revision, before }: Cursor): string {
-  return btoa(JSON.stringify([from, revision, before]))
-    .replace(/\+/g, "-")
-    .replace(/\//g, "_")
-    .replace(/=+$/, "");
+  return encodeBase64Url(JSON.stringify([from, revision, before]) as Bytes);
 }
 
 /** @throws QuorateError badField */
 function readCursor(text: string, prefix: Bytes): Cursor {
   try {
-    const [from, revision, before] = JSON.parse(atob(text.replace(/-/g, "+").replace(/_/g, "/"))) as [Bytes, number, number];
+    const [from, revision, before] = JSON.parse(decodeBase64Url(text) ?? "") as [Bytes, number, number];
     if (from.startsWith(prefix) && Number.isSafeInteger(revision) && Number.isSafeInteger(before)) return { from, revision, before };
   } catch {
     // Reported below.
