@@ -1,6 +1,7 @@
 /**
- * The entry `quorate/client/all`: a client with every recipe as a method, so a bundle includes all of them. For a smaller bundle, use the
- * tree-shakeable functions of `quorate/client`.
+ * The entry `quorate-client`, which is also `quorate/client`: the client with every recipe as a method, jobs, and the adapters that import
+ * no other library. Bundlers leave out jobs and adapters that a program does not use.
+ * @module
  */
 import { type ConnectOptions, connect as connectBasic, refuseSecondArgument } from "./connect.ts";
 import { type Variables, clientFromEnv } from "./env.ts";
@@ -9,7 +10,13 @@ import type { JobDefinition } from "./jobs/job.ts";
 import { type Jobs, type JobsOptions, createJobSet } from "./jobs/job-set.ts";
 import { type Shards, type ShardsOptions, openShards } from "./shards.ts";
 
-export * from "./client.ts"; // except `connect` and `fromEnv`, which this file replaces
+export * from "./common-exports.ts";
+export { type EdgeContext, type EdgeHandler, type EdgeOptions, edgeReplica } from "./edge.ts";
+export { etcdWire } from "./etcd.ts";
+export { idbCache } from "./idb-cache.ts";
+export { type BetterAuthStorage, betterAuthStorage } from "./stores/better-auth.ts";
+export { type KeyvStore, keyvStore } from "./stores/keyv.ts";
+export { type RateLimitSettings, type RateLimitStore, type RateLimitStoreOptions, rateLimitStore } from "./stores/rate-limiter.ts";
 export { FullClient, type ScheduleSpec } from "./full-client.ts";
 export type { JobsConfig } from "./jobs/connection.ts";
 export { type JobContext, type JobDefinition, type JobEvent, type JobOptions, type JobSchedule, job } from "./jobs/job.ts";
@@ -20,7 +27,7 @@ export type { Election, ElectionCandidate } from "./locks/election.ts";
 export type { Task } from "./queues/task.ts";
 
 /**
- * Creates a client that has the recipes as methods, from a URL or options.
+ * Creates a client from a URL or options.
  * @throws QuorateError `badField` if an address is invalid
  */
 export function connect(options: ConnectOptions | string): FullClient {
@@ -30,14 +37,14 @@ export function connect(options: ConnectOptions | string): FullClient {
 }
 
 /**
- * Creates a client that has the recipes as methods, from `QUORATE_URL` and, if it is set, `QUORATE_TOKEN`. Without `QUORATE_URL`, a Worker
- * that has its own store uses the binding `NAMESPACES`.
+ * Creates a client from `QUORATE_URL` and, if it is set, `QUORATE_TOKEN`. Without `QUORATE_URL`, a Worker that has its own store
+ * uses the binding `NAMESPACES`.
  * @param env the environment of the process by default; in a Worker, pass its bindings
  * @param options can also be the context of an edge function, which has `waitUntil`
  * @throws QuorateError `badField` if there is no address. While Next.js or SvelteKit builds, only its requests do
  * @example
  * ```ts
- * import { fromEnv } from "quorate-client/all";
+ * import { fromEnv } from "quorate-client";
  *
  * const q = fromEnv(); // in a Worker: fromContext(c)
  * await q.kv.put("greeting", "hello");
@@ -47,15 +54,9 @@ export function fromEnv(env?: Variables, options?: ConnectOptions): FullClient {
   return clientFromEnv(FullClient, env, options);
 }
 
-/** Another name for the `connect` of this entry. */
-export function connectAll(options: ConnectOptions | string): FullClient {
-  refuseSecondArgument(arguments[1]);
-  return connect(options);
-}
-
-/** Like `connectShards`, with clients that have the recipes as methods. */
-export function connectAllShards(options: ShardsOptions): Shards<FullClient> {
-  return openShards(options, connectAll);
+/** Spreads keys over `count` namespaces by a stable hash. Sends no request by itself. @throws QuorateError `badField` */
+export function connectShards(options: ShardsOptions): Shards<FullClient> {
+  return openShards(options, connect);
 }
 
 /**
@@ -63,7 +64,7 @@ export function connectAllShards(options: ShardsOptions): Shards<FullClient> {
  * @throws QuorateError `badField` if a name is invalid
  * @example
  * ```ts
- * import { defineJobs, job } from "quorate-client/all";
+ * import { defineJobs, job } from "quorate-client";
  * import * as z from "zod";
  *
  * export const jobs = defineJobs({

@@ -47,7 +47,7 @@ export interface ConnectOptions {
   retry?: RetryOptions | undefined;
   /** `waitUntil` of an edge function's context. It keeps the function alive for renewals and releases after the response. */
   waitUntil?: ((work: Promise<unknown>) => void) | undefined;
-  /** Protocol to use. Default: the v1 API. For etcd, pass `etcdWire()` from `quorate-client/etcd`. */
+  /** Protocol to use. Default: the v1 API. For etcd, pass `etcdWire()`. */
   wire?: Wire | undefined;
   /** Clock, timers and random numbers, for tests. */
   platform?: Platform | undefined;

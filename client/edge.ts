@@ -1,5 +1,5 @@
 /**
- * The entry `quorate/edge`: a stateless read replica for functions close to the users. It serves a read from its cache if the cached
+ * A stateless read replica for functions close to the users. It serves a read from its cache if the cached
  * response is known to be fresh enough, and forwards all other requests to the store.
  *
  * A response shows the store as of its `Quorate-Revision`. A response of revision R therefore satisfies any read with a
@@ -10,7 +10,7 @@
  *
  * Long polls that wait for the same change share one request to the store.
  *
- * `quorate/client` reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
+ * The client reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
  */
 import { type Duration, milliseconds, receivedMs } from "../core/recipes/durations.ts";
 import { sendOnce } from "./transport/send-once.ts";

@@ -1,5 +1,5 @@
 /**
- * The client of `quorate/client/all`, which has every recipe as a method. Methods without options look at `arguments`, because programs
+ * The client of `quorate-client`, which has every recipe as a method. Methods without options look at `arguments`, because programs
  * without type checks can pass some.
  */
 import { errBadField } from "../core/errors.ts";
@@ -27,10 +27,11 @@ import type { InferredLockOptions, LockWork } from "./locks/lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./locks/lock-reads.ts";
 import { acquireLocks } from "./locks/locks.ts";
 import { type LockOptions, lockState } from "../core/recipes/locks/lock.ts";
-import { enterRendezvous, queueForRendezvous } from "./locks/rendezvous.ts";
-import { acquireRead, acquireWrite, resumeRw } from "./locks/rwlock.ts";
-import { type RwOptions, rwState } from "../core/recipes/locks/rwlock.ts";
-import { acquirePermits, resumePermits, tryPermits } from "./locks/semaphore.ts";
+import type { RendezvousTicket } from "../core/recipes/locks/rendezvous.ts";
+import { enterRendezvous, leaveRendezvous, queueForRendezvous } from "./locks/rendezvous.ts";
+import { acquireRead, acquireWrite, downgradeRw, queueForRw, releaseRw, resumeRw, resumeWrite } from "./locks/rwlock.ts";
+import { type RwMode, type RwOptions, type WriteHold, rwState } from "../core/recipes/locks/rwlock.ts";
+import { acquirePermits, queueForPermits, releasePermits, resumePermits, tryPermits } from "./locks/semaphore.ts";
 import { type SemaphoreOptions, semaphoreState, setSemaphoreLimit } from "../core/recipes/locks/semaphore.ts";
 import type { PickOptions } from "../core/recipes/registry/picker.ts";
 import { type NodeStatus, type PickNodeOptions, Pool } from "../core/recipes/registry/pools.ts";
@@ -105,6 +106,12 @@ export class FullClient extends Client {
     return resumeHold(this, hold, signal);
   }
 
+  /** Like `resume`, for the writer of a read-write lock, which can then still be downgraded. */
+  resumeWrite(hold: HoldJson, signal?: AbortSignal): Promise<WriteHold> {
+    refuseOptions("q.resumeWrite", arguments[2]);
+    return resumeWrite(this, hold, signal);
+  }
+
   /** Waits for a lock, acquires it, and reads keys in the same request. */
   lock<const Read extends LockRead>(name: string, options: LockReadOptions<Read>): Promise<LockHold<LockValues<Read>>>;
   /** Waits for a lock and acquires it. See `acquireLock`. */
@@ -129,7 +136,7 @@ export class FullClient extends Client {
    * Runs `work` with a lock and the values of `options.read`. Releases the lock afterwards, unless `commitAndRelease` has done so.
    * @example
    * ```ts
-   * import { fromEnv } from "quorate-client/all";
+   * import { fromEnv } from "quorate-client";
    *
    * const q = fromEnv();
    * await q.withLock("invoices", { read: ["last"], wait: "5s" }, async (hold, { values }) => {
@@ -143,7 +150,7 @@ export class FullClient extends Client {
    * Runs `work` with a lock, and releases it afterwards.
    * @example
    * ```ts
-   * import { fromEnv } from "quorate-client/all";
+   * import { fromEnv } from "quorate-client";
    *
    * const q = fromEnv();
    * await q.withLock("deploy", async ({ signal }) => {
@@ -204,7 +211,7 @@ export class FullClient extends Client {
        * Returns a `fetch` that sends each request to a healthy instance of a service. It uses only the path and query of the URL.
        * @example
        * ```ts
-       * import { fromEnv } from "quorate-client/all";
+       * import { fromEnv } from "quorate-client";
        *
        * const q = fromEnv();
        * const billing = q.services.fetch("billing");
@@ -288,7 +295,11 @@ export class FullClient extends Client {
     return {
       read: (options?: RwOptions) => acquireRead(this, name, options),
       write: (options?: RwOptions) => acquireWrite(this, name, options),
+      /** Like `read` and `write`, but returns a ticket on timeout, which keeps its position in the wait queue. */
+      join: (mode: RwMode, options?: RwOptions) => queueForRw(this, name, mode, options),
       resume: (lease: string, options?: WaitOptions) => resumeRw(this, name, lease, options),
+      downgrade: withoutOptions("rwlock.downgrade", (lease: string) => downgradeRw(this, name, lease)),
+      release: withoutOptions("rwlock.release", (lease: string) => releaseRw(this, name, lease)),
       state: withoutOptions("rwlock.state", () => rwState(this, name)),
     };
   }
@@ -302,7 +313,9 @@ export class FullClient extends Client {
         if (typeof n !== "bigint" && !Number.isSafeInteger(n)) throw errBadField("n", `n must be a whole number; it is ${n}`);
         return (await order.after(() => addToCounter(this, name, BigInt(n), options), { signal: options?.signal })).value;
       },
+      /** Returns the value, which is 0 if the counter does not exist. */
       get: withoutOptions("counter.get", async () => (await readCounter(this, name)).value),
+      state: withoutOptions("counter.state", () => readCounter(this, name)),
       set: withoutOptions("counter.set", (value: bigint, ifRevision?: number) =>
         order.run(() => setCounter(this, name, value, ifRevision)),
       ),
@@ -326,7 +339,11 @@ export class FullClient extends Client {
     return {
       acquire: async (permits = 1, options?: Options) => acquirePermits(this, name, withPermits("semaphore.acquire", permits, options)),
       tryAcquire: async (permits = 1, options?: Options) => tryPermits(this, name, withPermits("semaphore.tryAcquire", permits, options)),
+      /** Like `acquire`, but returns a ticket on timeout, which keeps its position in the wait queue. */
+      join: async (permits = 1, options?: Options) => queueForPermits(this, name, withPermits("semaphore.join", permits, options)),
       resume: (lease: string, options?: WaitOptions) => resumePermits(this, name, lease, options),
+      release: withoutOptions("semaphore.release", (lease: string) => releasePermits(this, name, lease)),
+      state: withoutOptions("semaphore.state", () => semaphoreState(this, name)),
       setLimit: withoutOptions("semaphore.setLimit", (permits: number) => setSemaphoreLimit(this, name, permits)),
       /** Returns the number of permits that a new client would get at once. */
       available: withoutOptions("semaphore.available", async () => (await semaphoreState(this, name)).available),
@@ -353,6 +370,7 @@ export class FullClient extends Client {
       enter: (options?: AcquireOptions) => enterRendezvous(this, name, parties, options),
       /** Like `enter`, but returns a ticket on timeout, and stays in the round. */
       join: (options?: AcquireOptions) => queueForRendezvous(this, name, parties, options),
+      leave: (ticket: RendezvousTicket, options?: WaitOptions) => leaveRendezvous(this, name, ticket, options),
     };
   }
 

@@ -1,8 +1,6 @@
-/**
- * The entry `quorate/client/idb`: saves a near cache in IndexedDB, so that a page can show the last known data before the store responds.
- */
+/** Saves a near cache in IndexedDB, so that a page can show the last known data before the store responds. */
 import { createStore, get, set } from "idb-keyval";
-import type { CacheStorage, SavedCache } from "./client.ts";
+import type { CacheStorage, SavedCache } from "./keys/near-cache.ts";
 
 /** Creates a storage for `NearCache` in IndexedDB. @param database name of the database */
 export function idbCache(database = "quorate"): CacheStorage {

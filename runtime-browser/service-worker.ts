@@ -1,7 +1,4 @@
-/**
- * The entry point `quorate/browser/service-worker`. It lets pages send requests such as `fetch("/v1/kv/…")` to the store, as if it were a
- * server on their origin. Import it in the service worker of your page and call it once.
- */
+/** Lets pages send requests such as `fetch("/v1/kv/…")` to the store, as if it were a server on their origin. */
 import { type StoreOptions, openStore } from "./store.ts";
 
 /** Paths served by the store. All other requests go to the network. */
@@ -18,6 +15,7 @@ interface ServiceWorkerScope {
   readonly location: Location;
 }
 
+/** Serves the store from a service worker. Call it once, in the service worker of your page. */
 export function serveStore(options: StoreOptions = {}): void {
   const scope = globalThis as unknown as ServiceWorkerScope;
   const store = openStore(options);

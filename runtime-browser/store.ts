@@ -1,5 +1,5 @@
 /**
- * The entry point `quorate/browser`: a complete store in the browser, for pages that work offline, tests and demos. All pages of an origin
+ * A complete store in the browser, for pages that work offline, tests and demos. All pages of an origin
  * that open the same database share one store. A Web Lock selects the page that runs it. The other pages send their requests to that page
  * over a BroadcastChannel. When the page is closed, reloaded or crashes, the next one opens the database and takes over.
  *

@@ -19,15 +19,9 @@ const ROOT = join(FOLDER, "..");
 
 /** The source of each entry. */
 const ENTRIES: Readonly<Record<string, string>> = {
-  client: "client/client",
   all: "client/all",
-  etcd: "client/etcd",
-  edge: "client/edge",
-  idb: "client/idb-cache",
+  tiny: "client/client",
   hono: "client/hono/hono",
-  "hono-rate-limiter": "client/stores/rate-limiter",
-  "better-auth": "client/stores/better-auth",
-  keyv: "client/stores/keyv",
   unstorage: "client/stores/unstorage",
 };
 

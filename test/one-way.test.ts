@@ -48,7 +48,7 @@ const SAMPLES: readonly { readonly path: string; readonly text: string }[] = [
 ];
 
 test.each([
-  ["import the client from quorate-client", /from "quorate\/client/],
+  ["import the client from quorate-client", /from "quorate(\/client|-client\/all)/],
   ["declare Durable Objects with [exports]", /\[\[migrations]]/],
   ["get the client of a Worker with fromContext", /fromEnv\((\w+\.)?env\b/],
   ["pass only the request to jobs.fetch", /jobs\.fetch\([^)]*,/],

@@ -2,7 +2,7 @@
  * The entry `quorate/testing`: a separate store for each test, inside its process and without sockets. It is the real server, in memory and
  * behind the real API, but the test controls the network and the time: it decides when leases expire, sleeps end and faults occur.
  */
-import { type FullClient, connectAll } from "../client/all.ts";
+import { type FullClient, connect } from "../client/all.ts";
 import type { ConnectOptions } from "../client/connect.ts";
 import type { Platform } from "../client/host.ts";
 import { Authenticator } from "../core/access/authenticator.ts";
@@ -165,7 +165,7 @@ export class TestStore implements AsyncDisposable {
     const network = this.#newNetwork();
     const platform = this.#newPlatform(`client ${this.#clients++}`, clockOffMs);
     return {
-      q: connectAll({ url: options.endpoints ? undefined : URL_OF_TESTS, ...credentials, ...options, fetch: network.fetch, platform }),
+      q: connect({ url: options.endpoints ? undefined : URL_OF_TESTS, ...credentials, ...options, fetch: network.fetch, platform }),
       network,
     };
   }

@@ -1,6 +1,6 @@
 /** Quorate in a namespace, with a scoped token. */
 import { equal, ok } from "node:assert/strict";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import { PASSWORD, USER, enableAuthentication } from "../authentication.ts";
 import type { Defer } from "../cleanup.ts";
 import { contenders } from "../contender.ts";
@@ -28,7 +28,7 @@ export async function startFleetQuorate(instancePort: number, defer: Defer): Pro
     return { url, token };
   };
   // Clients with different tokens share no cache and no batch, as if they were in separate processes.
-  const newClient = async (): Promise<FullClient> => connectAll({ ...(await newAccess()), retry: { attemptMs: 30_000 } });
+  const newClient = async (): Promise<FullClient> => connect({ ...(await newAccess()), retry: { attemptMs: 30_000 } });
   const [access, q] = [await newAccess(), await newClient()];
   return {
     ...access,

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { serve } from "@hono/node-server";
 import * as z from "zod";
-import { connectAll, defineJobs, job, json } from "../../client/all.ts";
+import { connect, defineJobs, job, json } from "../../client/all.ts";
 import { createApp } from "../../test/helpers/create-app.ts";
 import { freePort } from "../../test/helpers/free-port.ts";
 import type { Defer } from "../cleanup.ts";
@@ -10,7 +10,7 @@ import { contenders } from "../contender.ts";
 import { metric, readMetrics } from "../metrics-page.ts";
 import type { Address, JobStore, JobSystem, Payload } from "./job-system.ts";
 
-const clientOf = ({ url, token }: Address) => connectAll({ url, token: token! });
+const clientOf = ({ url, token }: Address) => connect({ url, token: token! });
 const queueOf = (address: Address) => clientOf(address).queue("work", json<Payload>());
 
 /** The schema accepts everything, because the peers do not validate their input. */

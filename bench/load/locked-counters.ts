@@ -1,5 +1,5 @@
 /** A counter that is read and written under a lock, in each store. Every write checks that the lock is still held. */
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import type { Defer } from "../cleanup.ts";
 import { REDIS_UNLOCK, connectRedis } from "../redis.ts";
 import { type Send, jsonSender } from "./json-sender.ts";
@@ -27,7 +27,7 @@ const numberIn = (entry: { readonly value: string } | null): number => Number(en
 const quorateCounter =
   (increment: (q: FullClient) => Promise<unknown>): OpenCounter =>
   async (url, onRequest) => {
-    const q = connectAll({ url, fetch: (to, init) => (onRequest(), fetch(to, init)) });
+    const q = connect({ url, fetch: (to, init) => (onRequest(), fetch(to, init)) });
     return { increment: () => increment(q), read: async () => numberIn(await q.kv.get(KEY)) };
   };
 

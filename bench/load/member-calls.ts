@@ -1,6 +1,6 @@
 /** Authenticated calls to one member of a cluster, each of which reports its latency. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import { createApp } from "../../test/helpers/create-app.ts";
 import { PASSWORD, USER, enableAuthentication, grantPrefixes } from "../authentication.ts";
 import { jsonSender } from "./json-sender.ts";
@@ -32,7 +32,7 @@ export interface MemberCalls {
 export async function quorateMembers(urls: readonly string[]): Promise<MemberCalls[]> {
   const { QUORATE_TOKEN: token } = await createApp(NAMESPACE, urls);
   return urls.map((url) => {
-    const q = connectAll({ url: `${url}/ns/${NAMESPACE}`, token });
+    const q = connect({ url: `${url}/ns/${NAMESPACE}`, token });
     const operations = quorateOperations(q);
     const limiter = q.limiter("shared", { limit: 100_000, per: "1h", timeout: "20s" });
     return {

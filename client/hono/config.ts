@@ -81,6 +81,7 @@ export function config<T extends object>(
   defaults: T,
   options?: ConfigOptions,
 ): MiddlewareHandler<{ Variables: { config: Readonly<T>; configStale?: boolean } }>;
+/** Implements both forms: `shape` is a schema or an object of defaults. */
 export function config(
   client: ClientSource,
   name: string,

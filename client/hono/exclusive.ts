@@ -46,6 +46,7 @@ export function exclusive(
   name: string | ((c: Context) => string | Promise<string>),
   options?: ExclusiveOptions,
 ): MiddlewareHandler<{ Variables: { hold?: Hold } }>;
+/** Implements both forms, which differ only in the type of `c.var.hold`. */
 export function exclusive(
   client: ClientSource,
   name: string | ((c: Context) => string | Promise<string>),

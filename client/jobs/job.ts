@@ -87,7 +87,7 @@ const noInput: Codec<unknown> = {
  * Defines a job that runs for each `enqueue`. The schema validates the input then, and again before the handler runs.
  * @example
  * ```ts
- * import { job } from "quorate-client/all";
+ * import { job } from "quorate-client";
  * import * as z from "zod";
  *
  * const ship = job({ input: z.object({ id: z.string() }) }, async ({ input, txn }) => {
@@ -103,7 +103,7 @@ export function job<In, Out>(
  * Defines a job that runs for each change of a source.
  * @example
  * ```ts
- * import { job } from "quorate-client/all";
+ * import { job } from "quorate-client";
  *
  * const audit = job({ on: { prefix: "users/" } }, ({ event }) => console.log(event));
  * ```
@@ -117,7 +117,7 @@ export function job<Source extends events.SubscriptionSource>(
  * After `enqueue`, it is the time of the delivery.
  * @example
  * ```ts
- * import { job } from "quorate-client/all";
+ * import { job } from "quorate-client";
  *
  * const nightly = job({ cron: "0 3 * * *" }, () => console.log("It is 03:00 UTC"));
  * ```

@@ -30,7 +30,7 @@ interface Cached<T> {
   readonly bytes: Bytes | undefined;
 }
 
-/** Persists a cache across restarts. `quorate-client/idb` implements it for browsers. */
+/** Persists a cache across restarts. `idbCache` implements it for browsers. */
 export interface CacheStorage {
   /** Returns the state that was saved under this name, or undefined if there is none. */
   load(name: string): Promise<SavedCache | undefined>;

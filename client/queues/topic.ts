@@ -10,6 +10,7 @@ import {
   type TopicEvent,
   type TopicStep,
   cursorKey,
+  deleteCursor,
   parseAfter,
   readCursorKey,
   setRetention,
@@ -107,6 +108,12 @@ export class Topic<T, In = T> {
       return { ...(await this.read({ ...options, consumer, after: saved })), reset };
     const messageOf = (event: TopicEvent) => this.#messageOf(event, acks);
     return { events: await Promise.all(events.map(messageOf)), after: hasLostData ? 0 : after, more, reset };
+  }
+
+  /** Deletes the saved position of a consumer, which then starts like a new one. */
+  async deleteCursor(consumer: string): Promise<void> {
+    refuseOptions("topic.deleteCursor", arguments[1]);
+    await deleteCursor(this.#context, this.#name, consumer);
   }
 
   /** Deletes the topic with its events, cursors and retention. Subscriptions continue, and later events have higher numbers. */

@@ -1,4 +1,4 @@
-/** The entry `quorate-client/better-auth`: a secondary storage for Better Auth. */
+/** A secondary storage for Better Auth. */
 import type { Client, TxnDone, TxnFound } from "../client.ts";
 import { digest } from "../digest.ts";
 import { checkPrefix } from "./names-under.ts";

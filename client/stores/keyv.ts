@@ -1,4 +1,4 @@
-/** The entry `quorate-client/keyv`: a store for Keyv. */
+/** A store for Keyv. */
 import type { Client } from "../client.ts";
 import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";

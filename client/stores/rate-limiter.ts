@@ -1,4 +1,4 @@
-/** The entry `quorate-client/hono-rate-limiter`: a store for hono-rate-limiter. */
+/** A store for hono-rate-limiter. */
 import { type Client, Limiter, type LimiterOptions, resetLimit } from "../client.ts";
 import { errBadField, errUnsupported } from "../../core/errors.ts";
 import { nameFrom } from "../digest.ts";

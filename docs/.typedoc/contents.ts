@@ -9,19 +9,13 @@ export interface Entry {
 }
 
 export const ENTRIES: readonly Entry[] = [
-  { name: "quorate-client", source: "client/client.ts", summary: "For smaller bundles: each recipe is a function that takes the client." },
+  { name: "quorate-client", source: "client/all.ts", summary: "The client, jobs, and adapters for other libraries." },
   {
-    name: "quorate-client/all",
-    source: "client/all.ts",
-    summary: "The same exports, plus jobs and a client that has the recipes as methods.",
+    name: "quorate-client/tiny",
+    source: "client/client.ts",
+    summary: "For small bundles: each recipe is a function that takes the client.",
   },
   { name: "quorate-client/hono", source: "client/hono/hono.ts", summary: "Middleware for Hono." },
-  { name: "quorate-client/edge", source: "client/edge.ts", summary: "A read replica that runs in an edge function." },
-  { name: "quorate-client/etcd", source: "client/etcd.ts", summary: "Lets the client connect to etcd." },
-  { name: "quorate-client/idb", source: "client/idb-cache.ts", summary: "Saves a `NearCache` in a browser's IndexedDB." },
-  { name: "quorate-client/hono-rate-limiter", source: "client/stores/rate-limiter.ts", summary: "A store for hono-rate-limiter." },
-  { name: "quorate-client/better-auth", source: "client/stores/better-auth.ts", summary: "Secondary storage for Better Auth." },
-  { name: "quorate-client/keyv", source: "client/stores/keyv.ts", summary: "A store for Keyv." },
   { name: "quorate-client/unstorage", source: "client/stores/unstorage.ts", summary: "A driver for unstorage." },
   { name: "quorate/testing", source: "testing/test-store.ts", summary: "An in-memory store for tests, with virtual time." },
 ];
@@ -63,9 +57,9 @@ export const CONTENTS: readonly PageContents[] = [
       {
         title: "Connecting",
         modules: /^client\/(all|full-client|connect|env|host|transport\/(http-store|retry-policy|token-source|binding))$/,
-        first: ["fromEnv", "connect", "connectAll", "FullClient"],
+        first: ["fromEnv", "connect", "FullClient"],
         introduction:
-          "`quorate-client` also exports `fromEnv` and `connect`. They take the same arguments, but return a [Client](#client), which has methods only for keys and transactions. The methods of both clients are listed [by topic](sdk.md#contents).",
+          "`quorate-client/tiny` also exports `fromEnv` and `connect`. They take the same arguments, but return a [Client](#client), which has methods only for keys and transactions. The methods of both clients are listed [by topic](sdk.md#contents).",
       },
       SHARED,
       {
@@ -74,7 +68,7 @@ export const CONTENTS: readonly PageContents[] = [
         first: ["QuorateError", "isQuorateError", "isUnknown", "isUnavailable"],
       },
       { title: "Scoped tokens", modules: /^(client\/tokens\/tokens|core\/tokens\/.*)$/ },
-      { title: "Sharding", modules: /^client\/shards$/, first: ["connectShards", "connectAllShards"] },
+      { title: "Sharding", modules: /^client\/shards$/, first: ["connectShards"] },
     ],
   },
   {
@@ -129,7 +123,7 @@ export const CONTENTS: readonly PageContents[] = [
         modules: recipe("session|hold|fence"),
         first: ["q.session", "q.resumeSession", "q.resume", "q.fence"],
       },
-      { title: "Read-write locks", modules: recipe("rwlock"), first: ["q.rwlock"] },
+      { title: "Read-write locks", modules: recipe("rwlock"), first: ["q.rwlock", "q.resumeWrite"] },
       { title: "Semaphores", modules: recipe("semaphore|deletion"), first: ["q.semaphore"] },
       { title: "Barriers and rendezvous", modules: recipe("barrier|rendezvous"), first: ["q.barrier", "q.rendezvous"] },
       { title: "Elections", modules: recipe("election"), first: ["q.runAsLeader", "q.election", "Election"] },
@@ -227,15 +221,16 @@ export const CONTENTS: readonly PageContents[] = [
 /** Interfaces that are documented like classes, with a heading for each method. */
 export const CLASS_LIKE: ReadonlySet<string> = new Set(["Election", "Task", "Job", "JobSet", "Shards"]);
 
-/** What the recipes are built from. The index lists these briefly, and they have no entry of their own. */
-export const LOW_LEVEL: ReadonlySet<string> = new Set(
-  [
-    ["RecipeContext", "Store", "ClientStore", "Host", "WatchRequest", "ObjectBinding"],
-    ["acquireLockUnder", "campaignUnder", "observeUnder", "Candidate", "ElectionState", "Observation"],
-    ["takeMessages", "consumeMessages", "waitForMessages", "acknowledgedBy", "extendMessage", "Delivery"],
-    ["Message", "EnqueueOptions", "TakeMessagesOptions", "TakenMessages", "ConsumeOptions", "RejectOptions"],
-    ["readEvents", "subscribe", "TopicEvent", "TopicStep", "Page"],
-    ["checkSchedule", "fireSchedules", "stateIn", "scheduleKey", "NextTick", "FireOptions"],
-    ["publishConfig", "ConfigChange", "ConfigStep", "Picker", "PickCandidate"],
-  ].flat(),
-);
+/** Types through which the recipes reach a store. The index names them, and they have no entry of their own. */
+export const LOW_LEVEL: ReadonlySet<string> = new Set([
+  "RecipeContext",
+  "Store",
+  "ClientStore",
+  "Host",
+  "WatchRequest",
+  "ObjectBinding",
+  "Candidate",
+  "ElectionState",
+  "Observation",
+  "ConfigStep",
+]);

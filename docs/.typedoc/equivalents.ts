@@ -14,6 +14,7 @@ const BY_OBJECT: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     session: "Session.open",
     resumeSession: "Session.resume",
     resume: "resumeHold",
+    resumeWrite: "resumeWrite",
     fence: "checkFence",
     runAsLeader: "runAsLeader",
     nearCache: "new NearCache",
@@ -23,16 +24,27 @@ const BY_OBJECT: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     sequence: "new Sequence",
     limiter: "new Limiter",
   },
-  "q.rwlock()": { read: "acquireRead", write: "acquireWrite", resume: "resumeRw", state: "rwState" },
+  "q.rwlock()": {
+    read: "acquireRead",
+    write: "acquireWrite",
+    join: "queueForRw",
+    resume: "resumeRw",
+    downgrade: "downgradeRw",
+    release: "releaseRw",
+    state: "rwState",
+  },
   "q.semaphore()": {
     acquire: "acquirePermits",
     tryAcquire: "tryPermits",
+    join: "queueForPermits",
     resume: "resumePermits",
+    release: "releasePermits",
+    state: "semaphoreState",
     setLimit: "setSemaphoreLimit",
     delete: "deleteSemaphore",
   },
   "q.barrier()": { close: "closeBarrier", open: "openBarrier", wait: "waitAtBarrier", state: "barrierState" },
-  "q.rendezvous()": { enter: "enterRendezvous", join: "queueForRendezvous" },
+  "q.rendezvous()": { enter: "enterRendezvous", join: "queueForRendezvous", leave: "leaveRendezvous" },
   "q.services": {
     register: "registerService",
     announce: "announceService",
@@ -54,7 +66,7 @@ const BY_OBJECT: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     whenGone: "whenGone",
   },
   "q.pool()": { open: "Pool.open", pick: "pickNode", join: "PoolMember.join" },
-  "q.counter()": { add: "addToCounter", get: "readCounter", set: "setCounter", delete: "deleteCounter" },
+  "q.counter()": { add: "addToCounter", state: "readCounter", set: "setCounter", delete: "deleteCounter" },
   "q.schedules": {
     put: "putSchedule",
     get: "readSchedule",
@@ -103,7 +115,7 @@ const BY_OBJECT: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "Queue.condition": { set: "setGate", get: "readGate", remove: "removeGate" },
   "Queue.dead": { redrive: "redriveDead", purge: "purgeDead" },
   QueueMessage: { ack: "acknowledge", nack: "rejectMessage" },
-  Topic: { publish: "publish", setRetention: "setRetention", delete: "deleteTopic" },
+  Topic: { publish: "publish", setRetention: "setRetention", deleteCursor: "deleteCursor", delete: "deleteTopic" },
   Config: {
     read: "readConfig",
     rollBack: "rollBackConfig",
@@ -113,7 +125,7 @@ const BY_OBJECT: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     whenRolledOut: "whenRolledOut",
     near: "new NearConfig",
   },
-  Limiter: { state: "limitState", reset: "resetLimit", delete: "deleteLimit" },
+  Limiter: { take: "takeFromLimit", setRule: "setLimit", state: "limitState", reset: "resetLimit", delete: "deleteLimit" },
 };
 
 /** For example, `acquireLock` for `q.lock`. */

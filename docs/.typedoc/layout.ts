@@ -46,7 +46,8 @@ export function addressOf(section: Section, heading = section.title): string {
 function itemsOf(project: ProjectReflection): Item[] {
   return [...declarationsOf(project)].flatMap(([declaration, entry]): Item[] => {
     const { name } = declaration;
-    if (entry === "quorate-client" && (name === "connect" || name === "fromEnv")) return []; // those of `/all` stand for both
+    // Those of the main entry stand for both.
+    if (entry === "quorate-client/tiny" && ["connect", "connectShards", "fromEnv"].includes(name)) return [];
     if (!isClassLike(declaration)) {
       const isValue = entry !== undefined && declaration.kindOf([ReflectionKind.Function, ReflectionKind.Variable]);
       return [{ name, declaration, entry, kind: isValue ? "value" : "type" }];

@@ -5,12 +5,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ProjectReflection } from "typedoc";
-import { commentOf, summaryOf } from "./comments.ts";
 import { CONTENTS, ENTRIES, LOW_LEVEL, type PageContents, type Section } from "./contents.ts";
-import { signaturesOf } from "./declarations.ts";
 import { type Item, type Layout, type Placed, addressOf, fileOf, layOut, lookupFor } from "./layout.ts";
 import { type Lookup, renderDeclaration, renderOperation } from "./markdown.ts";
-import { parameterList } from "./signatures.ts";
 
 /** Links to a page of the manual by its title. */
 function linkToGuide(path: string): string {
@@ -30,11 +27,6 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 
 const namesOf = (items: readonly Item[]): string => items.map(({ name }) => `\`${name}\``).join(", ");
 
-function lowLevelRow({ name, declaration }: Item): string[] {
-  const [call] = signaturesOf(declaration);
-  return [`\`${name}${call ? parameterList(call, () => false) : ""}\``, summaryOf(commentOf(declaration))];
-}
-
 function index({ items, placed }: Layout): string {
   const exported = items.filter(({ entry }) => entry !== undefined);
   const lowLevel = exported.filter(({ name }) => LOW_LEVEL.has(name));
@@ -46,8 +38,8 @@ function index({ items, placed }: Layout): string {
     "This reference lists every export of the TypeScript SDK. For an introduction, read [the client guide](../guides/javascript-client.md) and [the recipes](../recipes/README.md).",
     "## How to read an entry",
     [
-      "- `q` is the client that `fromEnv()` or `connect()` of `quorate-client/all` returns.",
-      "- An operation is described under its method, such as `q.lock`. The line that begins with “Function” gives the equivalent for smaller bundles, such as `acquireLock(q, name)`, and shows types only where they differ.",
+      "- `q` is the client that `fromEnv()` or `connect()` of `quorate-client` returns.",
+      "- An operation is described under its method, such as `q.lock`. The line that begins with “Function” gives the equivalent in `quorate-client/tiny`, such as `acquireLock(q, name)`, and shows types only where they differ.",
       "- The names after **Throws** are values of `reason` in a [QuorateError](sdk-client.md#quorateerror). Any call can also throw `badField` if an argument or option is invalid. `badValue` means that a value does not match its codec.",
       '- A `Duration` is a string with a unit, such as `"30s"`. Only `0` needs none.',
     ].join("\n"),
@@ -58,17 +50,14 @@ function index({ items, placed }: Layout): string {
       ["Import from", "Contents"],
       ENTRIES.map(({ name, summary }) => [`\`${name}\``, summary]),
     ),
-    "The package `quorate` also contains the client, as `quorate/client`, `quorate/client/all`, `quorate/client/etcd`, `quorate/client/idb` and `quorate/edge`.",
-    "## Low-level exports",
-    "The recipes are built from these exports of `quorate-client`, which apps rarely need. They take and return undecoded bytes. Your editor shows their full documentation.",
-    table(["Export", "Description"], lowLevel.filter(({ kind }) => kind !== "type").map(lowLevelRow)),
-    `The low-level types are ${namesOf(lowLevel.filter(({ kind }) => kind === "type"))}.`,
+    "The package `quorate` also contains the client, as `quorate/client`.",
+    `The recipes reach a store through types that apps rarely need: ${namesOf(lowLevel)}. Your editor shows their documentation.`,
   ]);
 }
 
 /** Says where to import the items from, if one entry point has them all. */
 function importNote(items: readonly Item[]): string {
-  const entries = new Set(items.flatMap(({ entry }) => (entry === "quorate-client" ? "quorate-client/all" : (entry ?? []))));
+  const entries = new Set(items.flatMap(({ entry }) => entry ?? []));
   return entries.size === 1 ? `Import from \`${[...entries][0]}\`.` : "";
 }
 

@@ -1,8 +1,7 @@
 /** Roles in recipe terms, listings, new tokens and idempotency keys, over HTTP. Each verb is tested in core/access/scoped-verbs.test.ts. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { listAllServices, listSchedules } from "../../client/operations/listings.ts";
-import { connectAll } from "../../client/all.ts";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/all.ts";
 import { type Bytes, prefixEnd } from "../../core/bytes/bytes.ts";
 import { sha256 } from "../../core/bytes/digest.ts";
 import { createLogger } from "../../runtime-node/observability/logger.ts";
@@ -265,7 +264,7 @@ describe("a refusal names the missing grant", () => {
 
   test("in the client's errors, also for an acknowledgement and in a batch, but not in etcd's API", async () => {
     const token = await tokenFor(root, "kv:sent:read,write");
-    const [owner, q] = [connectAll({ url, token: root }), connectAll({ url, token })];
+    const [owner, q] = [connect({ url, token: root }), connect({ url, token })];
     await owner.queue("letters").put("hello");
     const [message] = await owner.queue("letters").take();
     const calls = [q.kv.put("sent", "1", { ack: message! }), q.kv.get("a"), q.kv.put("b", "1"), q.services.fetch("api")("/")];

@@ -1,6 +1,7 @@
 /** The requests of `quorate app sync`, against the test store. test/cli/app.test.ts runs the command itself. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { type FullClient, defineJobs, job, listTargets } from "../../client/all.ts";
+import { type FullClient, defineJobs, job } from "../../client/all.ts";
+import { listTargets } from "../../client/push/target.ts";
 import { describeRoute, syncRoute } from "../../runtime-node/cli/commands/auth/jobs-route.ts";
 import type { TestStore } from "../../testing/test-store.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { serve } from "@hono/node-server";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connectAll, defineJobs, job } from "../../client/all.ts";
+import { connect, defineJobs, job } from "../../client/all.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";
@@ -229,7 +229,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
 
   test("dead letters are reported until they are deleted", async () => {
     const env = await app("create failing");
-    const queue = connectAll({ url: env["QUORATE_URL"]!, token: env["QUORATE_TOKEN"]! }).queue("mail");
+    const queue = connect({ url: env["QUORATE_URL"]!, token: env["QUORATE_TOKEN"]! }).queue("mail");
     await queue.put("a");
     for (const message of await queue.take({ max: 1 })) await message.nack({ dead: true });
     expect((await admin("doctor", "/ns/failing")).stdout).toContain("warning queue mail: 1 dead letter");

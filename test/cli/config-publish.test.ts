@@ -3,7 +3,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import * as z from "zod";
-import { type FullClient, connectAll, publishConfig, readConfig } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
+import { publishConfig } from "../../client/config/config-operations.ts";
+import { readConfig } from "../../client/client.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { changesTo } from "../../runtime-node/cli/commands/recipes/config-difference.ts";
 import { readConfigValues } from "../../runtime-node/cli/import/config-values.ts";
@@ -17,7 +19,7 @@ let server: DeployedServer;
 let q: FullClient;
 beforeAll(async () => {
   server = await startDeployed({ allow: ["config:*:manage"] });
-  q = connectAll(server.client);
+  q = connect(server.client);
 });
 afterAll(() => server.stop());
 

@@ -5,7 +5,7 @@ import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { fromEnv } from "../../client/env.ts";
 import { workerFiles } from "../../runtime-node/cli/commands/setup/init.ts";
 import { programFor } from "../../runtime-node/main.ts";
@@ -125,7 +125,7 @@ test("Ctrl-C does not wait for a running job, which continues in the next sessio
   await startDev(folder, port, "--", process.execPath, "app.mjs").printed(/jobs.slow done/);
   // A message that had stayed in flight would return without a record of its first attempt.
   const { QUORATE_URL: url, QUORATE_TOKEN: token } = variablesIn(folder, ".quorate/.env");
-  const queue = connectAll({ endpoints: [url!], token: token! }).queue("jobs.slow");
+  const queue = connect({ endpoints: [url!], token: token! }).queue("jobs.slow");
   expect(await queue.target.attempts()).toMatchObject([{ outcome: "delivered" }, { outcome: "retry", deliveries: 1 }]);
 });
 

@@ -3,7 +3,7 @@ import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BrowserContext } from "playwright-core";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { addUsers } from "../auth/users.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
 import { freePorts } from "../helpers/free-port.ts";
@@ -159,7 +159,7 @@ const FAILURES: readonly (readonly [string, RegExp, string, () => Promise<string
     "quorate doctor --endpoints URL/ns/shop",
     async () => {
       const url = await withShop();
-      await connectAll(`${url}/ns/shop`).queue("reports").configure({ maxLength: 1 });
+      await connect(`${url}/ns/shop`).queue("reports").configure({ maxLength: 1 });
       await send("PUT", `${url}/ns/shop/v1/schedules/often`, { every: "1s", queue: "reports" });
       await expect.poll(async () => (await fetch(`${url}/v1/incident`)).text(), POLL).toContain("namespaceJobs");
       return url;

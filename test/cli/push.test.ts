@@ -9,7 +9,7 @@ import { text } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { Webhook } from "standardwebhooks";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import type { CommandResult } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -37,7 +37,7 @@ let hooks: string;
 
 beforeAll(async () => {
   server = await startQuorate({ flags: ["--push-hosts", "127.0.0.1"] });
-  q = connectAll(server.url);
+  q = connect(server.url);
   await once(receiver.listen(0, "127.0.0.1"), "listening");
   hooks = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}`;
 });

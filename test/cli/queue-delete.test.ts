@@ -2,13 +2,13 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
 
 test("deletes the named queue, and no other", async () => {
   const server = await startQuorate();
   onTestFinished(() => server.stop());
-  const q = connectAll(server.url);
+  const q = connect(server.url);
   for (const name of ["mails", "mails2"]) await q.queue(name).put("hello");
   const { stdout } = await promisify(execFile)(process.execPath, [QUORATE_SCRIPT, "queue", "delete", "mails", "--endpoints", server.url]);
   expect(stdout).toBe("Queue mails deleted\n");

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import * as z from "zod";
-import { type Codec, type FullClient, bytes, connectAll, defineJobs, job, json, text } from "../../client/all.ts";
+import { type Codec, type FullClient, bytes, connect, defineJobs, job, json, text } from "../../client/all.ts";
 import { type JsonSample, type ValueSample, anyBytes, anyText, jsonSample, valueSample } from "../helpers/awkward-values.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
 import { scaled } from "../helpers/depth.ts";
@@ -27,7 +27,7 @@ let names = 0;
 const newName = (): string => `v${names++}`;
 beforeAll(async () => {
   server = await startDeployed();
-  q = connectAll(server.client);
+  q = connect(server.client);
   const warn = vi.spyOn(console, "warn").mockImplementation(() => {});
   return () => warn.mockRestore();
 });

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { Hono } from "hono";
 import { expect, onTestFinished, test } from "vitest";
-import * as sdk from "../../client/all.ts";
+import * as sdk from "../helpers/sdk.ts";
 import { VERSION_OVERHEAD_BYTES } from "../../core/store/mvcc/version.ts";
 import { KINDS } from "../../core/tokens/verbs.ts";
 import { idempotent } from "../../client/hono/idempotent.ts";

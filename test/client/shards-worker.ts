@@ -1,6 +1,6 @@
 /** A Worker with an embedded store that shards a rate limit, for `shards.test.ts`. */
 import { Hono } from "hono";
-import { type Shards, connectShards, isQuorateError, takeFromLimit } from "quorate/client";
+import { type Shards, connectShards, isQuorateError, takeFromLimit } from "quorate-client/tiny";
 import { type StoreBindings, store } from "quorate/worker";
 
 export { QuorateDirectory, QuorateNamespace } from "quorate/worker";

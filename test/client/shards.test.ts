@@ -1,7 +1,7 @@
 /** Shards: the hash, and the refusal of a changed count, on real servers. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { type ShardsOptions, connect, connectAllShards, connectShards, shardOf } from "../../client/all.ts";
+import { type ShardsOptions, connect, connectShards, shardOf } from "../../client/all.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -63,7 +63,7 @@ describe("over a URL", () => {
       asked.push(namespace);
       return (await intercept?.(namespace, init)) ?? fetch(url, init);
     };
-    return { shards: connectAllShards({ url: `${server.url}/`, fetch: send, ...options }), asked };
+    return { shards: connectShards({ url: `${server.url}/`, fetch: send, ...options }), asked };
   }
 
   test("all processes find a key in the same namespace", async () => {

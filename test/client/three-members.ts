@@ -1,6 +1,6 @@
 /** Three members behind the v1 API in virtual time, each of which can be black-holed or cut off from its peers. */
 import { onTestFinished } from "vitest";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import type { Fetch } from "../../client/transport/http-store.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { v1Routes } from "../../core/api/v1/routes.ts";
@@ -93,6 +93,6 @@ export async function threeMembers({ isBatching = false, ...options }: Options =
     other,
     ask: (id: Id, method: string, path: string, init?: RequestInit): Promise<Response> => fetch(urlOf(id) + path, { method, ...init }),
     client: (ids: readonly Id[], through = fetch): FullClient =>
-      connectAll({ endpoints: ids.map(urlOf), token: credentials.token, fetch: through, platform }),
+      connect({ endpoints: ids.map(urlOf), token: credentials.token, fetch: through, platform }),
   };
 }

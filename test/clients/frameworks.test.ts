@@ -18,7 +18,7 @@ import { INSTALL_MS, SHELL } from "../pack/install.ts";
 import { FRAMEWORK_APPS, type FrameworkApp, GUIDE, routeInGuide } from "./framework-apps.ts";
 import { Program } from "./program.ts";
 
-const JOBS = `import { defineJobs, job } from "quorate-client/all";
+const JOBS = `import { defineJobs, job } from "quorate-client";
 import * as z from "zod";
 export const jobs = defineJobs({
   welcome: job({ input: z.object({ name: z.string() }) }, async ({ q, input }) => void (await q.kv.put("welcomed", input.name))),

@@ -4,7 +4,7 @@ import { type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { startServer } from "../../runtime-node/server.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
@@ -40,7 +40,7 @@ async function startReceiver() {
   };
 }
 
-const queueAt = (urls: readonly string[], name = "mail") => connectAll({ endpoints: urls.map((url) => `${url}/ns/shop`) }).queue(name);
+const queueAt = (urls: readonly string[], name = "mail") => connect({ endpoints: urls.map((url) => `${url}/ns/shop`) }).queue(name);
 
 async function startCluster(size: number): Promise<Cluster> {
   const cluster = await Cluster.start({ size, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });

@@ -5,7 +5,7 @@
  * By default, each recipe is tested with one random request, chosen by the seed. `QUORATE_TEST_EACH_REQUEST=all` tests all of them.
  */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { Program } from "../clients/program.ts";
 import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
@@ -43,7 +43,7 @@ describe("a process that is killed or paused at one of its requests", { timeout:
     const first = new Program(process.execPath, args);
     await first.until(/stopping|finished|lost/);
     const stopped = first.stdout.includes("stopping");
-    const q = connectAll(server.url);
+    const q = connect(server.url);
     const second = act(q, name, "second", LONG);
     if (how === "pause" && stopped) {
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));

@@ -1,6 +1,6 @@
 /** A job that has stopped in a namespace is reported by a member that does not run it. */
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { QUORATE_SCRIPT } from "../helpers/start-quorate.ts";
@@ -18,7 +18,7 @@ test("a follower reports a blocked schedule in its metrics and to doctor, until 
     (await (await fetch(`${url}/metrics`)).text()).includes('quorate_job_problems{kind="schedule",namespace="shop"} 1');
 
   await untilTrue(() => put("/v1/kv/a", {}), { what: () => "the namespace exists" });
-  await connectAll(shop).queue("reports").configure({ maxLength: 1 });
+  await connect(shop).queue("reports").configure({ maxLength: 1 });
   expect(await put("/v1/schedules/often", { every: "1s", queue: "reports" })).toBe(true);
   await untilTrue(isCounted, { what: () => "the metric counts the schedule" });
   expect(await doctor(url)).toContain("bad     namespace shop: 1 job has stopped or keeps failing");

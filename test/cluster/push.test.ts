@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { Webhook } from "standardwebhooks";
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { SeededRandom } from "../helpers/seeded-random.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -26,7 +26,7 @@ interface Job {
 test("no message is lost, groups stay in order, and each acknowledged write happens once", { timeout: 5 * WAIT_TIMEOUT_MS }, async () => {
   const cluster = await Cluster.start({ size: 3, flags: ["--push-hosts", "127.0.0.1"] });
   onTestFinished(() => cluster.stop());
-  const q = connectAll({ endpoints: cluster.urls });
+  const q = connect({ endpoints: cluster.urls });
   const random = new SeededRandom(1, "receiver");
   const webhook = new Webhook(SECRET);
   const idsOfJobs = new Map<string, Set<string>>();

@@ -7,7 +7,7 @@
  * Usage: node test/cluster/recipe-user.ts <url> <scenario> <name> <kill|pause> <before|after> <number of the request>
  */
 import { writeSync } from "node:fs";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { SCENARIOS, SHORT, isLoss } from "./recipe-scenarios.ts";
 
 const [url = "", scenario = "", name = "", how = "", when = "", which = ""] = process.argv.slice(2);
@@ -19,7 +19,7 @@ function stop(at: string, request: number): void {
   process.kill(process.pid, how === "kill" ? "SIGKILL" : "SIGSTOP");
 }
 
-const q = connectAll({
+const q = connect({
   url,
   fetch: async (input, init) => {
     const request = ++requests;

@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import type { Locator } from "playwright-core";
 import { describe, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 const hasCurl = spawnSync("curl", ["--version"]).error === undefined;
@@ -20,7 +20,7 @@ export function accessSuite(lab: () => ConsoleLab): void {
 
   /** Turns authentication on, with the users root and ann. Ann may read only `app/`, so the other data must be hidden from her. */
   const protectStore = async (): Promise<void> => {
-    const q = connectAll(lab().url);
+    const q = connect(lab().url);
     await q.queue("mail/out").put("two");
     await q.queue("private").put("one");
     const lock = await q.lock("private", { owner: "bob" });

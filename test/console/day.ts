@@ -1,14 +1,14 @@
 /** Routine operations in the console: the timeline, schedules, single messages, backups and merges. */
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 /** Names that could inject markup or escape from their context. */
 const HURTING = ["a / b", "<script>alert(1)</script>", "👩‍💻", "שלום עולם", "\u202egpj.exe", "x".repeat(80)];
 
 export function daySuite(lab: () => ConsoleLab): void {
-  const q = () => connectAll(lab().url);
+  const q = () => connect(lab().url);
 
   describe("a day", () => {
     test("the timeline says what happened, also while it is open, and leads to the state at that time", async () => {

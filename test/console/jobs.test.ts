@@ -8,7 +8,7 @@ import { serve } from "@hono/node-server";
 import type { Locator, Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import * as z from "zod";
-import { connectAll, defineJobs, job } from "../../client/all.ts";
+import { connect, defineJobs, job } from "../../client/all.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
 import { createApp } from "../helpers/create-app.ts";
 import { PROJECT_ROOT, startQuorate } from "../helpers/start-quorate.ts";
@@ -31,7 +31,7 @@ async function checkLayout(page: Page, picture: string): Promise<void> {
 /** Starts an app whose job `welcome` has seven dead letters, two messages that wait for a retry, and one that is delayed on purpose. */
 async function startFailingApp(url: string) {
   const { QUORATE_URL, QUORATE_TOKEN, QUORATE_SIGNING_SECRET } = await createApp("shop", [url]);
-  const q = connectAll({ endpoints: [QUORATE_URL], token: QUORATE_TOKEN });
+  const q = connect({ endpoints: [QUORATE_URL], token: QUORATE_TOKEN });
   const app = { q, error: new Error(MARKUP, { cause: new Error("upstream closed") }) as Error | undefined, sent: [] as string[] };
   const welcome = job({ input: z.string(), backoff: { min: "1h", max: "1h" } }, ({ input }) => {
     if (app.error) throw app.error;

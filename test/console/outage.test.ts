@@ -2,7 +2,7 @@
 import { parseEnv } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { backdateExpiries } from "../helpers/backdate-expiries.ts";
 import { chromiumProgram, launchChromium } from "../helpers/chromium.ts";
 import { quorate } from "../helpers/namespace-lab.ts";
@@ -80,7 +80,7 @@ describe.skipIf(chromiumProgram === undefined)("an outage among expired previews
 
     // These pages are open for longer than this caller, so they would have caused an outage before it does.
     await send("PUT", "services/orders/a?ttl=2s", info);
-    const { services } = connectAll({ url: `${server.url}/ns/shop`, token });
+    const { services } = connect({ url: `${server.url}/ns/shop`, token });
     const watch = async (): Promise<void> => {
       for await (const _ of services.watch("orders", {}, { signal: caller.signal }));
     };

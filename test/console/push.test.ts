@@ -5,7 +5,8 @@ import { createServer } from "node:http";
 import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll, setTarget } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
+import { setTarget } from "../../client/client.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
@@ -34,7 +35,7 @@ test.skipIf(chromiumProgram === undefined)(
     const button = (name: string) => page.getByRole("button", { name, exact: true });
     const fact = (name: string) => page.locator(`[data-fact=${name}]`);
 
-    const q = connectAll(server.url);
+    const q = connect(server.url);
     const mails = q.queue("mails");
     await mails.configure({ maxDeliveries: 1 });
     await setTarget(q, "mails", { url, rate: { limit: 100, per: "1m" } });

@@ -1,13 +1,14 @@
 /** The pages for recipes: services, queues, configuration and locks of all kinds. */
 import { describe, expect, onTestFinished, test } from "vitest";
-import { Session, acknowledgeConfig, connectAll } from "../../client/all.ts";
+import { Session, connect } from "../../client/all.ts";
+import { acknowledgeConfig } from "../../client/client.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 export function recipesSuite(lab: () => ConsoleLab): void {
   describe("recipes", () => {
     test("services are shown with their current status, and an instance can be removed", async () => {
       const { page } = lab();
-      const q = connectAll(lab().url);
+      const q = connect(lab().url);
       const info = { address: "10.0.0.7", port: 8080, zone: "eu-1", version: "1.2" };
       // An instance that has not left would register again during a later test.
       await using mail = await q.services.register("mail", "a/1", info, { ttl: "30s" });
@@ -53,7 +54,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
 
     test("maintenance takes an instance out of traffic, and can be ended after it has left", async () => {
       const { page } = lab();
-      const { services } = connectAll(lab().url);
+      const { services } = connect(lab().url);
       await using _stays = await services.register("orders", "a/1", { address: "10.0.0.7" });
       await using leaves = await services.register("orders", "b", { address: "10.0.0.8" });
       await lab().open("services/orders");
@@ -72,7 +73,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
 
     test("queues show their message counts, and next messages and dead letters, which can be retried or purged", async () => {
       const { page } = lab();
-      const q = connectAll(lab().url);
+      const q = connect(lab().url);
       const jobs = q.queue("mail/out");
       await jobs.putAll(["one", "two"]);
       const [first] = await jobs.take();
@@ -97,7 +98,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
 
     test("configuration shows values and consumers, does not overwrite concurrent changes, and can be rolled back", async () => {
       const { page } = lab();
-      const q = connectAll(lab().url);
+      const q = connect(lab().url);
       const app = q.config("app");
       const first = await app.set("limits", { max: 1 });
       await acknowledgeConfig(q, "app", "worker-1", first, { ttl: "60s" });
@@ -144,7 +145,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
 
     test("locks show their holders and waiters, and deadlocks", async () => {
       const { page } = lab();
-      const q = connectAll(lab().url);
+      const q = connect(lab().url);
       const [one, two] = [await Session.open(q, { ttl: "60s" }), await Session.open(q, { ttl: "60s" })];
       const hex = ({ id }: Session) => BigInt(id).toString(16);
       const row = (line: string, place: string, session: Session) =>
@@ -172,7 +173,7 @@ export function recipesSuite(lab: () => ConsoleLab): void {
 
     test("read-write locks and semaphores do, too, and a barrier can be opened", async () => {
       const { page } = lab();
-      const q = connectAll(lab().url);
+      const q = connect(lab().url);
       const over = new AbortController();
       onTestFinished(() => over.abort());
       const later = { signal: over.signal };

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { parseEnv } from "node:util";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import { connectAll, defineJobs, job } from "../../client/all.ts";
+import { connect, defineJobs, job } from "../../client/all.ts";
 import { chromiumProgram, launchChromium } from "../helpers/chromium.ts";
 import { quorate } from "../helpers/namespace-lab.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
@@ -55,7 +55,7 @@ describe.skipIf(chromiumProgram === undefined)("the console of an app", () => {
     browser = await launchChromium();
     const { QUORATE_TOKEN, QUORATE_SIGNING_SECRET } = await createApp();
     token = QUORATE_TOKEN!;
-    const client = connectAll({ url: `${server.url}/ns/shop`, token });
+    const client = connect({ url: `${server.url}/ns/shop`, token });
     // The job never runs, so any address will do.
     const jobs = defineJobs({ welcome: job({}, () => {}) }, { client, secret: QUORATE_SIGNING_SECRET! });
     await jobs.sync({ url: `${server.url}/jobs`, log: () => {} });
@@ -130,7 +130,7 @@ describe.skipIf(chromiumProgram === undefined)("the console of an app", () => {
 
   test("shows since when the instances of a service are critical, and lists them after they have left", async () => {
     removeAfterTest("prices");
-    const { services } = connectAll({ url: `${server.url}/ns/shop`, token });
+    const { services } = connect({ url: `${server.url}/ns/shop`, token });
     await using instance = await services.register("prices", "a", INSTANCE);
     await instance.update({ status: "critical" });
     const { entries } = (await (await send("GET", "timeline?name=prices")).json()) as { entries: { time: number }[] };

@@ -1,12 +1,13 @@
 /** Sample data for screenshots: services, contended locks, a queue with dead letters, and a rollout in progress. */
-import { Session, acknowledgeConfig, connectAll } from "../../client/all.ts";
+import { Session, connect } from "../../client/all.ts";
+import { acknowledgeConfig } from "../../client/client.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { NAMES } from "./incident.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 /** Keeps the data until the signal fires. Then, waiting clients give up, and instances leave. */
 export async function fillWithSamples(lab: ConsoleLab, signal: AbortSignal): Promise<void> {
-  const q = connectAll(lab.url);
+  const q = connect(lab.url);
   /** Lets a call finish in the background. It may fail, because the cluster can stop first. */
   const wait = (call: Promise<unknown>): void => void call.catch(() => undefined);
   const session = () => Session.open(q, { ttl: "1m" });
@@ -51,7 +52,7 @@ export async function fillWithSamples(lab: ConsoleLab, signal: AbortSignal): Pro
 
 /** Adds content for the pages that the samples leave empty, with awkward names and a list of more than one page. */
 export async function fillRemainingPages(lab: ConsoleLab): Promise<void> {
-  const q = connectAll(lab.url);
+  const q = connect(lab.url);
   await lab.put("needle/a", "x");
   await Promise.all(Array.from({ length: 101 }, (_, n) => lab.put(`app/many/${n}`, String(n))));
   for (const name of NAMES) {
@@ -69,7 +70,7 @@ export async function fillRemainingPages(lab: ConsoleLab): Promise<void> {
 
 /** Adds services in each state for the picture of the README. One of them is down after twenty seconds of calls. */
 export async function addSampleServices(lab: ConsoleLab): Promise<void> {
-  const { services } = connectAll(lab.url);
+  const { services } = connect(lab.url);
   const versions = { orders: ["1.8.2", "1.8.2", "1.8.2", "1.9.0"], prices: ["41"], search: ["3.1.0", "3.1.0"], mailer: ["0.9.4", "0.9.4"] };
   for (const [name, all] of Object.entries(versions)) {
     const ttl = name === "mailer" ? "2s" : "1h";

@@ -3,7 +3,7 @@ import { delimiter } from "node:path";
 import { parseEnv } from "node:util";
 import type { Browser, Locator, Page } from "playwright-core";
 import { afterAll, beforeAll } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { launchChromium } from "../helpers/chromium.ts";
 import { commandPath } from "../helpers/command-path.ts";
 import { StoreAt, quorate } from "../helpers/namespace-lab.ts";
@@ -22,7 +22,7 @@ export class ShopLab {
   main!: StoreAt;
   shop!: StoreAt;
   /** A client of the namespace, as root. */
-  q!: ReturnType<typeof connectAll>;
+  q!: ReturnType<typeof connect>;
   /** The scoped token of the app. */
   appToken!: string;
   #rootToken!: string;
@@ -53,7 +53,7 @@ export class ShopLab {
     this.#rootToken = token;
     this.main = new StoreAt(server.url, token);
     this.shop = this.main.in("shop");
-    this.q = connectAll({ url: this.shop.url, token });
+    this.q = connect({ url: this.shop.url, token });
   }
 
   /** Opens a page of the namespace's console as root, or with a token. */

@@ -1,7 +1,7 @@
 /** What the console shows is true, and actions affect exactly what is shown, or nothing. */
 import type { Route } from "playwright-core";
 import { describe, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 /** Browsers open six HTTP/1.1 connections to a server. */
@@ -44,7 +44,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
 
     test("roll back publishes the revision on the screen, and nothing if a value has changed since", async () => {
       const { page } = lab();
-      const config = connectAll(lab().url).config("back");
+      const config = connect(lab().url).config("back");
       const first = await config.set("size", 1);
       const second = await config.set("size", 2);
       await config.set("size", 3);

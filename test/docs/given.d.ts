@@ -1,7 +1,6 @@
 /** Ambient declarations for the code samples in docs/. */
 import type { Hono } from "hono";
-import type { Client } from "quorate/client";
-import type { JobSet } from "quorate/client/all";
+import type { Client, JobSet } from "quorate/client";
 import type { TestStore } from "quorate/testing";
 
 declare global {

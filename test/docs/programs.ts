@@ -94,7 +94,6 @@ export function compileAgainstSources(pages: readonly Page[]): string[] {
   for (const [entry, { "quorate-source": source }] of Object.entries(exports)) {
     if (source === undefined) continue;
     paths[join("quorate", entry)] = [join(PROJECT_ROOT, source)];
-    if (source.startsWith("./client/")) paths[join("quorate-client", entry.replace("./client", "."))] = [join(PROJECT_ROOT, source)];
   }
   const errors = compile(project, pages, { customConditions: ["quorate-source"], paths });
   return errors.filter((error) => !/^\.\.\/\S*\/(adapters|runtime-worker)\//.test(error));

@@ -33,10 +33,11 @@ test("the SDK reference is up to date; otherwise run npm run docs:generate", { t
   expect(pagesIn(REFERENCE)).toEqual(pagesIn(folder));
 });
 
-test("it has every entry point of quorate-client, and a heading or a line for every value that the client exports", async () => {
+test("it has every entry point of quorate-client except its second name, and a heading or a line for every value that the client exports", async () => {
   const pages = pagesIn(REFERENCE);
-  for (const entry of entriesOf(join(PROJECT_ROOT, "client"))) expect(pages["sdk.md"]).toContain(`| \`quorate-client${entry.slice(1)}\` |`);
-  const names = Object.keys(await import("../../client/all.ts"));
+  const entries = entriesOf(join(PROJECT_ROOT, "client"));
+  expect(entries.filter((entry) => !pages["sdk.md"]!.includes(`| \`quorate-client${entry.slice(1)}\` |`))).toEqual(["./all"]);
+  const names = Object.keys({ ...(await import("../../client/all.ts")), ...(await import("../../client/client.ts")) });
   expect(names.length).toBeGreaterThan(100);
   expect(names.filter((name) => placesOf(name) !== 1)).toEqual([]);
 });
@@ -58,7 +59,7 @@ test("a shared option is described once, and named wherever it applies", () => {
   expect(TEXT).toMatch(/^#### PutOptions\n(?:(?!#).*\n)*- `signal\?`: see \[CallOptions\]/m);
 });
 
-test("every property and every low-level function in it has a description", () => {
+test("every property in it has a description", () => {
   const properties = TEXT.match(/^- <code><b>[^<]+<\/b>: .*/gm)!;
   expect(properties.length).toBeGreaterThan(300);
   expect(properties.filter((line) => line.endsWith("</code>"))).toEqual([]);

@@ -1,6 +1,6 @@
 /** The v1 API of three members in virtual time, for tests that choose where and how often each request is delivered. */
 import { nextTick } from "../../adapters/cron/next-tick.ts";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import type { Fetch } from "../../client/transport/http-store.ts";
 import { createApp } from "../../core/api/app/create-app.ts";
 import { serveFetch } from "../../core/api/http/exchange-fetch.ts";
@@ -130,7 +130,7 @@ export class V1Cluster implements AsyncDisposable {
 
   /** A client whose requests other than GET go through a proxy. */
   client(proxy: (deliver: Deliver, signal?: AbortSignal) => Promise<Response> = (deliver) => deliver(0)): FullClient {
-    return connectAll({
+    return connect({
       url: this.#url,
       ...(this.#credentials && { token: this.#credentials.token }),
       platform: this.#platform(`client ${this.#clients++}`),

@@ -1,6 +1,6 @@
 /** The client of this project, with its recipes. Arguments: endpoint, name, seconds, and optionally user:password. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { text } from "../../client/client.ts";
 import { equal, parameters, rounds } from "./program.ts";
 
@@ -14,7 +14,7 @@ async function token(): Promise<string> {
   return reply.token;
 }
 
-const q = connectAll({ url, ...(login === undefined ? {} : { token }) });
+const q = connect({ url, ...(login === undefined ? {} : { token }) });
 const stop = new AbortController();
 const seen: string[] = [];
 const watching = (async () => {

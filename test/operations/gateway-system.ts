@@ -7,7 +7,7 @@ import { parseEnv } from "node:util";
 import { Hono } from "hono";
 import { expect } from "vitest";
 import { z } from "zod";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import type { Incident } from "../../diagnosis/incident.ts";
 import type { ExpiredService } from "../../core/recipes/registry/expired-service.ts";
 import { attenuate } from "../../core/tokens/scoped-token.ts";
@@ -105,7 +105,7 @@ export class App {
 
   client(token = this.token): FullClient {
     // With a `fetch` of its own, a client shares no cached list with earlier ones.
-    return connectAll({ url: this.url, token, retry: { attempts: 1 }, fetch: (url, init) => fetch(url, init) });
+    return connect({ url: this.url, token, retry: { attempts: 1 }, fetch: (url, init) => fetch(url, init) });
   }
 
   /** Sends a request that must succeed. All instances that are registered this way have the same secret. */

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { serve } from "@hono/node-server";
 import * as z from "zod";
-import { type FullClient, type Leadership, connectAll, defineJobs, job, text } from "../../client/all.ts";
+import { type FullClient, type Leadership, connect, defineJobs, job, text } from "../../client/all.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { BALANCER_URL, NAMES, urlOf } from "./deployment.ts";
 
@@ -82,7 +82,7 @@ export class Shop {
   constructor(token: string, secret: string) {
     this.token = token;
     const instance = (name: string, urls: readonly string[]): Instance => {
-      const q = connectAll({ endpoints: urls.map((url) => `${url}/ns/shop`), token: () => this.token });
+      const q = connect({ endpoints: urls.map((url) => `${url}/ns/shop`), token: () => this.token });
       return { name, q, jobs: createJobs(q, secret, (id) => this.#runJob(id)), rounds: 0 };
     };
     this.#instances = [instance("direct", NAMES.map(urlOf)), instance("balanced", [BALANCER_URL])];

@@ -23,9 +23,8 @@ function withTestStore(imports: string, body: string): unknown {
 
 const TYPED_PROGRAM = `
 import { TestStore } from "quorate/testing";
-import { type Client, type Hold, type LockOptions, QuorateError, Session, tryLock } from "quorate-client";
-import type { FullClient } from "quorate-client/all";
-import { keyvStore } from "quorate-client/keyv";
+import { type Client, type Hold, type LockOptions, QuorateError, Session, tryLock } from "quorate-client/tiny";
+import { type FullClient, keyvStore } from "quorate-client";
 
 const { q } = (await TestStore.start()).client();
 export const clients: [Client, FullClient, unknown] = [q, q, keyvStore(q, "cache/")];
@@ -98,7 +97,7 @@ describe("both packages in a new project", () => {
 
   test("tryLock of quorate-client returns null while a lock of a test store is held", () => {
     const seen = withTestStore(
-      'import { tryLock } from "quorate-client";',
+      'import { tryLock } from "quorate-client/tiny";',
       `const hold = await tryLock(q, "a");
       const refused = await tryLock(store.client().q, "a");
       await hold.release();
@@ -109,7 +108,7 @@ describe("both packages in a new project", () => {
   });
 
   describe("clear() of Keyv 5", () => {
-    const imports = 'import { Keyv } from "keyv"; import { keyvStore } from "quorate-client/keyv";';
+    const imports = 'import { Keyv } from "keyv"; import { keyvStore } from "quorate-client";';
 
     test("deletes only its namespace, or everything if it has none", () => {
       const seen = withTestStore(

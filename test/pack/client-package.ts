@@ -16,12 +16,19 @@ import type { ServerProcess } from "../helpers/start-server.ts";
 import { startWorker } from "../helpers/start-worker.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
-import { INSTALL_MS, type Packed, entriesOf, expectTypes, install, packedClient, toolsFolder } from "./install.ts";
+import { INSTALL_MS, type Packed, entriesOf, expectCompiles, expectTypes, install, packedClient, toolsFolder } from "./install.ts";
 
 const SOURCE = join(PROJECT_ROOT, "client");
 
-/** Bytes of a program that has only `connect`, minified and compressed. It has about 28,500. */
-const CONNECT_MAX = 29_500;
+/** For each entry, the bytes of a program that has only `connect`, minified and compressed, and text that it must not contain. */
+const BUNDLES = [
+  { name: "quorate-client/tiny", bytesMax: 29_500, unused: /\/quorate\/|locks|queues/ },
+  {
+    name: "quorate-client",
+    bytesMax: 105_000,
+    unused: /indexedDB|keyvStore|betterAuthStorage|rateLimitStore|edgeReplica|defineJobs|\/v3\/kv/,
+  },
+];
 
 const folder = tempDir("client-package");
 const installed = join(folder, "node_modules", "quorate-client");
@@ -30,11 +37,11 @@ let server: ServerProcess;
 
 /** Writes a key and counts with a lock, by the address of a store. */
 const PROGRAM = `
-import { connect, json, withLock } from "quorate-client";
+import { connect, json } from "quorate-client";
 export async function count(url) {
   const q = connect(url);
   const counts = q.keys("counts/", json());
-  return withLock(q, "count", () => counts.update("one", (n) => (n ?? 0) + 1).then(() => counts.get("one")));
+  return q.withLock("count", () => counts.update("one", (n) => (n ?? 0) + 1).then(() => counts.get("one")));
 }`;
 
 beforeAll(async () => {
@@ -65,24 +72,24 @@ describe("the package quorate-client", () => {
   test("loads few files on Node, and each class once for all entries", () => {
     const script = `let files = 0;
       (await import("node:module")).registerHooks({ load: (url, context, next) => (files++, next(url, context)) });
-      const { Client } = await import("quorate-client");
-      const { connectAll } = await import("quorate-client/all");
-      console.log(JSON.stringify({ files, isShared: connectAll("${server.url}") instanceof Client }));`;
+      const { Client } = await import("quorate-client/tiny");
+      const { connect } = await import("quorate-client");
+      console.log(JSON.stringify({ files, isShared: connect("${server.url}") instanceof Client }));`;
     const output = execFileSync(process.execPath, ["--input-type=module", "-e", script], { cwd: folder, encoding: "utf8" });
     const { files, isShared } = JSON.parse(output) as { files: number; isShared: boolean };
     expect(files).toBeLessThanOrEqual(15);
     expect(isShared).toBe(true);
   });
 
-  describe("leaves nothing in a bundle that the program does not use", () => {
+  describe.each(BUNDLES)("$name leaves nothing in a bundle that the program does not use", ({ name, bytesMax, unused }) => {
     const entry = join(folder, "connect.mjs");
     const expectSmall = (bundle: Uint8Array, by: string): void => {
       const bytes = gzipSync(bundle).length;
-      console.log(`quorate-client: ${bytes} bytes for connect, minified by ${by} and compressed`);
-      expect(bytes).toBeLessThanOrEqual(CONNECT_MAX);
-      expect(new TextDecoder().decode(bundle), "keys or routes of recipes").not.toMatch(/\/quorate\/|locks|queues/);
+      console.log(`${name}: ${bytes} bytes for connect, minified by ${by} and compressed`);
+      expect(bytes).toBeLessThanOrEqual(bytesMax);
+      expect(new TextDecoder().decode(bundle)).not.toMatch(unused);
     };
-    beforeAll(() => writeFileSync(entry, 'export { connect } from "quorate-client";'));
+    beforeAll(() => writeFileSync(entry, `export { connect } from "${name}";`));
 
     test.each(["browser", "node"] as const)("of esbuild for %s", async (platform) => {
       const { outputFiles } = await build({ entryPoints: [entry], bundle: true, minify: true, write: false, format: "esm", platform });
@@ -122,9 +129,19 @@ describe("the package quorate-client", () => {
     expect(versions[0]).toBe(versions[1]);
   });
 
+  test("has a main entry whose types need no other package", { timeout: INSTALL_MS }, () => {
+    expect(existsSync(join(folder, "node_modules", "hono"))).toBe(false);
+    writeFileSync(join(folder, "alone.mts"), 'export * from "quorate-client";');
+    expectCompiles(
+      folder,
+      ["--noEmit", "--strict", "--target", "es2022", "--skipLibCheck", "false", "--module", "nodenext", "alone.mts"],
+      PROJECT_ROOT,
+    );
+  });
+
   test("has types that compile without skipLibCheck, in every module mode", { timeout: INSTALL_MS }, () => {
     addHono();
-    const wrong = 'import { acquireLock } from "quorate-client";\n// @ts-expect-error\nvoid acquireLock(1);';
+    const wrong = 'import { acquireLock } from "quorate-client/tiny";\n// @ts-expect-error\nvoid acquireLock(1);';
     expectTypes(folder, "quorate-client", entriesOf(SOURCE), wrong);
   });
 });
@@ -173,7 +190,7 @@ describe("a program with quorate-client runs", () => {
         const name = new URL(route.request().url()).pathname.slice("/page/".length);
         if (name === "") return route.fulfill({ contentType: "text/html", body: "" });
         const body =
-          name === "count.js" ? PROGRAM.replace("quorate-client", "./client.js") : readFileSync(join(installed, "dist", name), "utf8");
+          name === "count.js" ? PROGRAM.replace("quorate-client", "./all.js") : readFileSync(join(installed, "dist", name), "utf8");
         return route.fulfill({ contentType: "text/javascript", body });
       });
       const page = await context.newPage();

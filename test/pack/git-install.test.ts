@@ -23,7 +23,7 @@ test("npm 12 installs from Git with the documented commands, and again from the 
   };
   const expectInstalled = (): void => {
     expect(run("node_modules/.bin/quorate --version")).toMatch(/^\d+\.\d+\.\d+/);
-    expect(run(`node -e 'import("quorate/client/all").then((q) => console.log(typeof q.fromEnv))'`)).toBe("function\n");
+    expect(run(`node -e 'import("quorate/client").then((q) => console.log(typeof q.fromEnv))'`)).toBe("function\n");
   };
   expect(run("npm --version")).toMatch(/^12\./);
   writeFileSync(join(cwd, "package.json"), '{ "private": true }\n');

@@ -9,7 +9,7 @@ import { freePort } from "../helpers/free-port.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { INSTALL_MS, SHELL, install, packedClient, packedServer } from "./install.ts";
 
-const IMPORTS = { "quorate/testing": "TestStore", "quorate-client/all": "connect, defineJobs, fromEnv, job, outcomeOf" };
+const IMPORTS = { "quorate/testing": "TestStore", "quorate-client": "connect, defineJobs, fromEnv, job, outcomeOf" };
 
 const TESTS = `
 test("a write to a closed port has failed", async () => {

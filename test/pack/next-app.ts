@@ -10,7 +10,7 @@ const GATEWAY = `${IMPORTS}
 
 const SHARED: Files = {
   "jsconfig.json": JSON.stringify({ compilerOptions: { paths: { "@/*": ["./*"] } } }),
-  "store.js": `import { fromEnv } from "quorate-client/all";
+  "store.js": `import { fromEnv } from "quorate-client";
     export const q = fromEnv();
     export const forward = q.services.fetch("orders", { gateway: true });
     // The list stays cached during the whole test.

@@ -7,11 +7,11 @@ const APP = "http://127.0.0.1:3000";
 const LAYOUT = `import { type ReactNode, Suspense } from "react";
 export default ({ children }: { children: ReactNode }) => <html><body><Suspense>{children}</Suspense></body></html>;`;
 
-const PAGE = `import { fromEnv } from "quorate-client/all";
+const PAGE = `import { fromEnv } from "quorate-client";
 const q = fromEnv();
 export default async () => "banner=" + (await q.kv.get("banner"))?.value;`;
 
-const invoiceRoute = (fetchCache: string): string => `import { fromEnv } from "quorate-client/all";
+const invoiceRoute = (fetchCache: string): string => `import { fromEnv } from "quorate-client";
 export const fetchCache = "${fetchCache}";
 export function POST(): Promise<Response> {
   const q = fromEnv();

@@ -65,7 +65,7 @@ describe("the package", () => {
       "runtime-node/quorate.js",
       "runtime-node/deploy/quorate.service",
       "dist/quorate/main.js",
-      "dist/client/client.js",
+      "dist/client/all.js",
       "dist/runtime-node/relay/relay.js",
       "dist/testing/test-store.js",
       "dist/console/index.html",
@@ -96,7 +96,7 @@ describe("the package", () => {
     "has types that compile without skipLibCheck, in every module mode, and without the types of other packages",
     { timeout: INSTALL_MS },
     () => {
-      const wrong = 'import { acquireLock } from "quorate/client";\n// @ts-expect-error\nvoid acquireLock(1);';
+      const wrong = 'import { connect } from "quorate/client";\n// @ts-expect-error\nvoid connect(1);';
       expectTypes(folder, "quorate", entriesOf(PROJECT_ROOT), wrong);
     },
   );

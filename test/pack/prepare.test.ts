@@ -29,7 +29,7 @@ test("is compiled for the project that installs it, but not by an installation i
   // npm prepares the folder in the same way as its clone of a Git URL.
   run(project, "npm", "install", "--install-links", "--no-audit", "--no-fund", "--prefer-offline", clone);
   const installed = join(project, "node_modules", "quorate");
-  expect(["dist/client/client.d.ts", "dist/console/index.html"].filter((path) => !existsSync(join(installed, path)))).toEqual([]);
+  expect(["dist/client/all.d.ts", "dist/console/index.html"].filter((path) => !existsSync(join(installed, path)))).toEqual([]);
   expect(run(project, "node", "-e", 'import("quorate/client").then((q) => console.log(typeof q.connect))')).toBe("function\n");
   expect(run(project, join(project, "node_modules", ".bin", "quorate"), "--version")).toMatch(/^\d+\.\d+\.\d+/);
 });

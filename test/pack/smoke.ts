@@ -19,7 +19,7 @@ import { checkReadmeApp } from "./readme-app.ts";
 
 /** Prints how many times it has run. */
 const APP = `
-import { fromEnv } from "quorate-client/all";
+import { fromEnv } from "quorate-client";
 const q = fromEnv(process.env);
 await q.withLock("runs", async (hold) => {
   const runs = String(Number((await q.kv.get("runs"))?.value ?? 0) + 1);

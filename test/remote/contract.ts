@@ -1,6 +1,6 @@
 /** The tests that main.ts runs. Each begins by deleting the keys of the namespace that main.ts has created. */
 import { beforeEach, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import type { Fetch } from "../../client/transport/http-store.ts";
 import { ZERO, ascii, prefixEnd } from "../../core/bytes/bytes.ts";
 import { deleteOp, txnOf } from "../../core/recipes/requests.ts";
@@ -18,12 +18,12 @@ const DELETE_ALL = txnOf([], [deleteOp({ key: ZERO, end: TOKENS }), deleteOp({ k
 
 let firstRevision = 0;
 beforeEach(async () => {
-  firstRevision = (await connectAll(options).store.txn(DELETE_ALL)).revision;
+  firstRevision = (await connect(options).store.txn(DELETE_ALL)).revision;
 });
 
 clientContract("v1", () =>
   Promise.resolve({
-    store: connectAll(options).store,
+    store: connect(options).store,
     compact: async (revision) => void (await quorate(app.QUORATE_URL, "compaction", `${revision}`)),
     close: () => Promise.resolve(),
   }),
@@ -42,5 +42,5 @@ test.each(Object.entries(PROGRAMS))("%s: the caller sees the same as at a local 
   // Results contain revisions, so both stores must start from the same one.
   for (let revision = 0; revision < firstRevision - 1;) revision = await local.run(q.kv.put("padding", ""));
   await local.run(q.store.txn(DELETE_ALL));
-  expect(await program(connectAll({ ...options, fetch: withUniqueKey }))).toEqual(await local.run(program(q)));
+  expect(await program(connect({ ...options, fetch: withUniqueKey }))).toEqual(await local.run(program(q)));
 });

@@ -1,7 +1,7 @@
 /** Round trips between distant members, counted on virtual time. Clients and disks have no delay. */
 import { randomBytes } from "node:crypto";
 import { expect, onTestFinished, test } from "vitest";
-import { type FullClient, connectAll } from "../../client/all.ts";
+import { type FullClient, connect } from "../../client/all.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { STARTED_AT } from "../../testing/memory-member.ts";
 import { VirtualTime } from "../../testing/virtual-time.ts";
@@ -147,7 +147,7 @@ test("a message is pushed two round trips after the enqueue began", async () => 
   await time.run(cluster.replica(cluster.leader!).propose({ kind: "rules", rules: LATEST_STATE_VERSION }));
   cluster.delayMs = () => TRIP_MS / 2;
   const lab = new Lab(time, cluster, { seed: 2, workload: "round trips" });
-  const queue = connectAll({
+  const queue = connect({
     url: "http://leader.test",
     fetch: async (url, init) => lab.handlers[cluster.leader!](new Request(url, init)),
     platform: {

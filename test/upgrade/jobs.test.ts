@@ -56,7 +56,7 @@ async function expectNoForms(sdk: typeof current): Promise<void> {
 function connectTo(sdk: typeof current, store: TestStore): current.FullClient {
   const { time } = store;
   const { q: own, network } = store.client();
-  return sdk.connectAll({
+  return sdk.connect({
     url: "http://store.test",
     fetch: network.fetch,
     platform: {

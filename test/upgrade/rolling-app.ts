@@ -19,7 +19,7 @@ const PROGRESS = 3;
 const DELIVERY = { timeout: "10s", backoff: { min: "1s", max: "1s" }, maxAttempts: 1_000 };
 
 function createInstance(sdk: Sdk, endpoints: readonly string[], onRun: (job: "send" | "blocked") => void) {
-  const q = sdk.connectAll({ endpoints });
+  const q = sdk.connect({ endpoints });
   const jobs = sdk.defineJobs(
     {
       send: sdk.job({ input: z.number(), ...DELIVERY }, async ({ input, txn }) => {

@@ -7,7 +7,7 @@ interface Worker {
 }
 
 /** Creates the Worker. Its routes are under `/app`, and use the namespace `shop` through the binding. */
-export function createApp({ connectAll, defineJobs, job }: typeof Sdk, store: Worker): Worker {
+export function createApp({ connect, defineJobs, job }: typeof Sdk, store: Worker): Worker {
   const definitions = {
     welcome: job({}, ({ txn }) => txn().put("done/welcome", "yes").commit()),
     nightly: job({ cron: "0 3 * * *" }, ({ txn }) => txn().put("done/nightly", "yes").commit()),
@@ -17,7 +17,7 @@ export function createApp({ connectAll, defineJobs, job }: typeof Sdk, store: Wo
     async fetch(request, env) {
       const { origin, pathname } = new URL(request.url);
       if (!pathname.startsWith("/app/")) return store.fetch(request, env);
-      const q = connectAll({ binding: env.NAMESPACES, namespace: "shop", retry: { attemptMs: 60_000 } });
+      const q = connect({ binding: env.NAMESPACES, namespace: "shop", retry: { attemptMs: 60_000 } });
       const jobs = defineJobs(definitions, { client: q, secret: "s".repeat(24) });
       if (pathname === "/app/jobs") return jobs.fetch(request);
       if (pathname === "/app/sync") return Response.json(await jobs.sync({ url: `${origin}/app/jobs`, log: () => {} }));

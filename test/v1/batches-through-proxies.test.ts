@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { edgeReplica } from "../../client/edge.ts";
 import { outcomeOf } from "../../client/outcome.ts";
 import { createLogger } from "../../runtime-node/observability/logger.ts";
@@ -48,7 +48,7 @@ test.skipIf(!isInstalled("nginx")).each(["", "/ns/shop"])(
     const url = nginx.url + base;
     for (const path of ["/v1/calls", "/v1/calls?token=", "/v1/c%61lls"]) expect((await fetch(url + path, BATCH)).status).toBe(403);
 
-    const q = connectAll({ url, retry: { attemptMs: 60_000 } });
+    const q = connect({ url, retry: { attemptMs: 60_000 } });
     await q.kv.get("first");
     const calls = [q.kv.put("a", "1"), q.counter("a").add(1), q.queue("a").put("1"), q.counter("b").add(1)];
     const outcomes = await Promise.all(calls.map((call) => outcomeOf<unknown>(call)));

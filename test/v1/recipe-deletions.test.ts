@@ -1,24 +1,21 @@
 /** Deleting queues, topics, semaphores and rate limits, and reading and resetting the limit of a subject. */
 import { describe, expect, test } from "vitest";
+import { type FullClient, text } from "../../client/all.ts";
 import {
-  type FullClient,
   acknowledge,
   deleteLimit,
   deleteQueue,
   enqueue,
-  limitRule,
   limitState,
-  moveCursor,
-  readCursor,
-  readEvents,
-  readRetention,
   setLimit,
   setRetention,
   setSemaphoreLimit,
   takeFromLimit,
-  takeMessages,
-  text,
-} from "../../client/all.ts";
+} from "../../client/client.ts";
+import { limitRule } from "../../core/recipes/counters/limit.ts";
+import { moveCursor, readCursor, readRetention } from "../../core/recipes/queues/topic.ts";
+import { readEvents } from "../../client/queues/topic-operations.ts";
+import { takeMessages } from "../../client/queues/queue-operations.ts";
 import { ascii } from "../../core/bytes/bytes.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";

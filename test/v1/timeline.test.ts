@@ -1,6 +1,7 @@
 /** The timeline: each test causes an event, and reads it back. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { acknowledgeConfig, connectAll } from "../../client/all.ts";
+import { acknowledgeConfig } from "../../client/client.ts";
+import { connect } from "../../client/all.ts";
 import { addUsers, call, tokenOf } from "../auth/users.ts";
 import { runCommand } from "../helpers/run-command.ts";
 import { QUORATE_SCRIPT, startQuorate } from "../helpers/start-quorate.ts";
@@ -22,11 +23,11 @@ interface Page {
 }
 
 let server: ServerProcess;
-let q: ReturnType<typeof connectAll>;
+let q: ReturnType<typeof connect>;
 const ask = asking(() => server);
 beforeAll(async () => {
   server = await startQuorate();
-  q = connectAll(server.url);
+  q = connect(server.url);
 });
 afterAll(() => server.stop());
 

@@ -2,7 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { connectAll, defineJobs, job } from "../../client/all.ts";
+import { connect, defineJobs, job } from "../../client/all.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { NamespaceMember } from "../../runtime-worker/namespace-member.ts";
 import { type Env, settingsOf } from "../../runtime-worker/settings.ts";
@@ -71,7 +71,7 @@ async function costOfRun({ isScheduled, hasTxn, hasSubscription }: Workload): Pr
     if (hasTxn) await txn().put("report", "built").commit();
   });
   const others: object = hasSubscription ? { prices: job({ on: { config: "prices" } }, () => {}) } : {};
-  const jobs = defineJobs({ report, ...others }, { client: connectAll({ url: "http://store.example", fetch }), secret: "s".repeat(24) });
+  const jobs = defineJobs({ report, ...others }, { client: connect({ url: "http://store.example", fetch }), secret: "s".repeat(24) });
   const settings = settingsOf({ PUSH_BINDINGS: "APP", APP: jobs } as unknown as Env);
   let activeMs = -Infinity;
   const wakeAt = async (atMs: number): Promise<void> => {

@@ -1,7 +1,7 @@
 /** Holds the cost of the gateway guide's idle servers in docs/operations/scaling.md. */
 import { createHash } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import { QuorateDirectory } from "../../runtime-worker/directory-object.ts";
 import { QuorateNamespace } from "../../runtime-worker/namespace-object.ts";
 import { PAGES } from "../docs/pages.ts";
@@ -74,7 +74,7 @@ async function dailyCost(election: { ttl?: string | undefined } | undefined): Pr
   const { fetch, cost } = meteredObject();
   const started = { registered: 0, leaders: 0 };
   for (let server = 0; server < SERVERS; server++) {
-    const q = connectAll({ url: "https://store.example", token: "secret", fetch: (url, init) => fetch(url, init) });
+    const q = connect({ url: "https://store.example", token: "secret", fetch: (url, init) => fetch(url, init) });
     void q.services.register("orders", `s${server}`, { address: "127.0.0.1", port: 80 }).then(() => started.registered++);
     if (election) void q.runAsLeader("clean-up", () => new Promise(() => started.leaders++), election);
     await vi.advanceTimersByTimeAsync(1_700);

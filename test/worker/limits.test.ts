@@ -15,7 +15,7 @@ const ALLOW = ["tasks:*:manage", "schedules:*:manage"];
 const ALIAS = {
   hono: "hono",
   zod: "zod",
-  "quorate-client/all": join(PROJECT_ROOT, "client/all.ts"),
+  "quorate-client": join(PROJECT_ROOT, "client/all.ts"),
   "quorate-client/hono": join(PROJECT_ROOT, "client/hono/hono.ts"),
 };
 

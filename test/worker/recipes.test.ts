@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connectAll, isUnknown } from "../../client/all.ts";
+import { connect, isUnknown } from "../../client/all.ts";
 import { isQuorateError } from "../../core/errors.ts";
 import { historyOf } from "../cluster/history-of.ts";
 import { SCENARIOS, SHORT, type Scenario, isLoss } from "../cluster/recipe-scenarios.ts";
@@ -71,7 +71,7 @@ describe.skipIf(workerd === undefined)(`recipes at a Durable Object, seed ${SEED
   /** @returns the number of rounds, in which two clients used the recipe */
   async function untilKilledEnough(scenario: string, { act, after, check }: Scenario): Promise<number> {
     const namespace = scenario.replace(" ", "-");
-    const connected = () => connectAll({ ...stores.get(scenario)!.client, retry: { attempts: 100 } });
+    const connected = () => connect({ ...stores.get(scenario)!.client, retry: { attempts: 100 } });
     let round = 0;
     for (; kills < KILLS; round++) {
       const name = `${namespace}-${round}`;

@@ -1,6 +1,6 @@
 /** A user's Worker with jobs and its own store, which it uses unless `QUORATE_URL` is set. Each run of a job is logged. */
 import { Hono } from "hono";
-import { attenuate, defineJobs, job } from "quorate/client/all";
+import { attenuate, defineJobs, job } from "quorate/client";
 import { type StoreBindings, store } from "quorate/worker";
 import { z } from "zod";
 

@@ -1,7 +1,7 @@
 /** A Durable Object may lose its memory between any two calls, so no result may depend on what an earlier call has left there. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connectAll } from "../../client/all.ts";
+import { connect } from "../../client/all.ts";
 import type { Fetch } from "../../client/transport/http-store.ts";
 import { PROGRAMS, PROGRAM_ENTRIES } from "../client/operations/programs.ts";
 import { startTestStore } from "../helpers/deployed-test-store.ts";
@@ -38,7 +38,7 @@ describe.skipIf(workerd === undefined)("an object that restarts between any two 
     const options = { allow: PROGRAM_ENTRIES[name] ?? [] };
     const hosted = await deployOnWorker(server.url, `n${namespaces++}`, options);
     const instances: (string | null)[] = [];
-    const seen = await program(connectAll({ ...hosted.client, fetch: restartBeforeEachCall(hosted, instances) }));
+    const seen = await program(connect({ ...hosted.client, fetch: restartBeforeEachCall(hosted, instances) }));
     expect(instances).not.toContain(null);
     expect(instances).toEqual([...new Set(instances)]);
     await using running = await startTestStore(options);

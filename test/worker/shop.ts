@@ -1,6 +1,6 @@
 /** A user's Worker with an embedded store: a lock, a queue and a registry, beside the store's own APIs. */
 import { Hono } from "hono";
-import { type Client, Queue, connect, listServices, registerService, text, withLock } from "quorate/client";
+import { type Client, Queue, connect, listServices, registerService, text, withLock } from "quorate-client/tiny";
 import { type StoreBindings, fetchStore, store } from "quorate/worker";
 
 export { QuorateDirectory, QuorateNamespace } from "quorate/worker";

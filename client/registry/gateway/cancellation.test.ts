@@ -4,7 +4,7 @@ import { type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { startTestStore } from "../../../test/helpers/deployed-test-store.ts";
-import { connectAll } from "../../all.ts";
+import { connect } from "../../all.ts";
 import type { ServiceFetchOptions } from "../service-fetch.ts";
 
 /** Starts a service with two instances, so that a read can be copied. The test writes the responses. */
@@ -18,7 +18,7 @@ async function startService(options: ServiceFetchOptions) {
   const { port } = server.address() as AddressInfo;
   for (const id of ["a", "b"]) await store.run(q.services.announce("api", id, { url: `http://127.0.0.1:${port}/${id}` }));
   // This client has real timers and connections.
-  const { services } = connectAll({ url: "http://store.test", fetch: (url, init) => store.run(network.fetch(url, init)) });
+  const { services } = connect({ url: "http://store.test", fetch: (url, init) => store.run(network.fetch(url, init)) });
   const nextResponse = async (): Promise<ServerResponse> => (await once(server, "request"))[1] as ServerResponse;
   return { call: services.fetch("api", options), nextResponse };
 }

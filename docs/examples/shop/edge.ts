@@ -3,7 +3,7 @@ import { type Context, Hono } from "hono";
 import { env } from "hono/adapter";
 import { bearerAuth } from "hono/bearer-auth";
 import { HTTPException } from "hono/http-exception";
-import { Leadership, isQuorateError, isUnavailable, text } from "quorate-client/all";
+import { Leadership, isQuorateError, isUnavailable, text } from "quorate-client";
 import { delivery, fromContext } from "quorate-client/hono";
 import { jobs, record, timeout } from "./jobs.ts";
 

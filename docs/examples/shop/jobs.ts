@@ -1,5 +1,5 @@
 /** What the shop does in the background. Each job writes to the journal with `txn()`, which takes effect once however often it runs. */
-import { type Txn, defineJobs, job, json } from "quorate-client/all";
+import { type Txn, defineJobs, job, json } from "quorate-client";
 import { z } from "zod";
 
 /** These jobs are short, so the store need not wait long before it retries one. */

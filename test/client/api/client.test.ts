@@ -1,8 +1,8 @@
 /** The client's public API, tested with a real server over real connections. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
-import { connectAll } from "../../../client/all.ts";
-import { type Client, connect, fromEnv, isUnknown, json, outcomeOf, text } from "../../../client/client.ts";
+import { connect } from "../../../client/all.ts";
+import { type Client, fromEnv, isUnknown, json, outcomeOf, text } from "../../../client/client.ts";
 import { openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import type { WatchStep } from "../../../client/keys/keys.ts";
@@ -88,7 +88,7 @@ describe("keys", () => {
   test("are deleted after their TTL, or with their session", async () => {
     const keys = q.keys(prefix);
     await keys.put("a", "1", { ttl: "2s" });
-    const all = connectAll(server.client);
+    const all = connect(server.client);
     const session = await all.session({ ttl: "5s" });
     await keys.put("b", "2", { lease: session });
     const ends = take(keys.watch(), 3);
@@ -134,7 +134,7 @@ describe("transactions", () => {
   });
 
   test("guarded by a released lock change nothing, and fail", async () => {
-    const all = connectAll(server.client);
+    const all = connect(server.client);
     const [first, key] = [await all.lock(prefix, { ttl: "5s" }), `${prefix}guarded`];
     expect((await q.txn().ifHeld(first).put(key, "1").commit()).succeeded).toBe(true);
     const stale = () => q.txn().ifHeld(first).put(key, "2");
@@ -152,7 +152,7 @@ describe("transactions", () => {
 
 describe("recipes as methods", () => {
   test("locks exclude each other, wake the next client, and are released automatically", async () => {
-    const [one, other] = [connectAll(server.client), connectAll(server.client)];
+    const [one, other] = [connect(server.client), connect(server.client)];
     const hold = await one.lock(prefix, { ttl: "5s", owner: "one" });
     expect(await other.tryLock(prefix)).toBeNull();
     expect((await other.lockState(prefix)).holder).toMatchObject({ owner: "one", fence: hold.fence });
@@ -166,7 +166,7 @@ describe("recipes as methods", () => {
   });
 
   test("all kinds of recipes work", async () => {
-    const [a, b] = [connectAll(server.client), connectAll(server.client)];
+    const [a, b] = [connect(server.client), connect(server.client)];
     const name = prefix;
     const readers = [await a.rwlock(name).read({ ttl: "5s" }), await b.rwlock(name).read({ ttl: "5s" })];
     const writing = a.rwlock(name).write({ ttl: "5s" });
@@ -194,7 +194,7 @@ describe("recipes as methods", () => {
   });
 
   test("all subscribers of a topic receive the same events, and consumers continue where they stopped", async () => {
-    const [a, b] = [connectAll(server.client), connectAll(server.client)];
+    const [a, b] = [connect(server.client), connect(server.client)];
     const news = a.topic(prefix, json<{ n: number }>());
     for (const n of [1, 2, 3]) await news.publish({ n });
     const twice = await Promise.all([4, 4].map((n) => news.publish({ n }, { idempotencyKey: "four" })));
@@ -222,7 +222,7 @@ describe("recipes as methods", () => {
   });
 
   test("tasks show which workers are active, and which were lost", async () => {
-    const all = connectAll(server.client);
+    const all = connect(server.client);
     const task = all.task(prefix);
     await task.direct("move");
     const [lost, done] = [await all.session({ ttl: "5s" }), await all.session({ ttl: "5s" })];
@@ -234,7 +234,7 @@ describe("recipes as methods", () => {
   });
 
   test("a lock can be passed to another process", async () => {
-    const [one, other] = [connectAll(server.client), connectAll(server.client)];
+    const [one, other] = [connect(server.client), connect(server.client)];
     const hold = await one.lock(prefix, { ttl: "5s" });
     const resumed = await other.resume(JSON.parse(JSON.stringify(hold)));
     expect(resumed.fence).toBe(hold.fence);
@@ -423,7 +423,7 @@ describe("connect()", () => {
       asked.push(new URL(url).pathname.slice(0, "/v1/".length));
       return new Response("404 page not found\n", { status: 404 });
     };
-    const q = connectAll({ url: "http://x", wire: etcdWire(), fetch });
+    const q = connect({ url: "http://x", wire: etcdWire(), fetch });
     const operations = [
       () => q.semaphore("a", 2).acquire(),
       () => q.semaphore("a", 2).tryAcquire(),
@@ -438,7 +438,7 @@ describe("connect()", () => {
   });
 
   test("over etcd's protocol, extensions still work with this server, because it serves both APIs", async () => {
-    const q = connectAll({ ...server.client, wire: etcdWire() });
+    const q = connect({ ...server.client, wire: etcdWire() });
     const queue = q.queue("mixed");
     await queue.put("1");
     const [message] = await queue.take();

@@ -1,6 +1,6 @@
 /** Counters, rate limits, barriers and rendezvous drop no option in silence. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import * as sdk from "../../../client/all.ts";
+import * as sdk from "../../helpers/sdk.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

@@ -1,7 +1,7 @@
 /** The client with methods: where it comes from, and that its ordinary use needs no byte strings or assertions. */
 import { Hono, type MiddlewareHandler } from "hono";
 import { expect, expectTypeOf, test } from "vitest";
-import { FullClient, type Hold, bytes, connect, fromEnv, json, text, textEvents } from "../../../client/all.ts";
+import { FullClient, type Hold, ReadHold, bytes, connect, fromEnv, json, text, textEvents } from "../../../client/all.ts";
 import { exclusive, fromContext } from "../../../client/hono/hono.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
@@ -59,6 +59,47 @@ testWithClient("topic.read() continues after the last acknowledged event", async
   for (const event of first.events) await event.ack();
   await expect(competing.events[2]!.ack()).rejects.toMatchObject({ reason: "conflict" });
   expect(await topic.read({ consumer: "mail" })).toMatchObject({ events: [{ value: "ü" }], more: false });
+});
+
+testWithClient("a consumer whose cursor is deleted reads the topic from its start", async (q) => {
+  const topic = q.topic("orders");
+  await topic.publish("a");
+  await (await topic.read({ consumer: "mail" })).events[0]!.ack();
+  expect((await topic.read({ consumer: "mail" })).events).toEqual([]);
+  await topic.deleteCursor("mail");
+  expect((await topic.read({ consumer: "mail" })).events).toMatchObject([{ value: "a" }]);
+});
+
+testWithClient("a read-write lock is joined and released by lease", async (q) => {
+  const lock = q.rwlock("catalogue");
+  const writer = await lock.write();
+  const ticket = await lock.join("read", { wait: 0 });
+  expect(ticket).not.toBeInstanceOf(ReadHold);
+  await lock.release(writer.lease);
+  expect(await lock.resume(ticket.lease, { wait: 0 })).toBeInstanceOf(ReadHold);
+});
+
+testWithClient("a semaphore is joined and released by lease", async (q) => {
+  const semaphore = q.semaphore("licences", 3);
+  const hold = await semaphore.acquire(3);
+  const ticket = await semaphore.join(2, { wait: 0 });
+  await semaphore.release(hold.lease);
+  await semaphore.resume(ticket.lease, { wait: 0 });
+  expect(await semaphore.state()).toMatchObject({ limit: 3, available: 1 });
+});
+
+testWithClient("a party that has left a rendezvous by its ticket does not complete the round", async (q) => {
+  const rendezvous = q.rendezvous("start", 2);
+  await rendezvous.leave(await rendezvous.join({ wait: 0 }));
+  await expect(rendezvous.enter({ wait: 0 })).rejects.toMatchObject({ reason: "held" });
+});
+
+testWithClient("the state of a counter has the revision for a conditional set", async (q) => {
+  const counter = q.counter("visits");
+  await counter.add();
+  const { modRevision } = await counter.state();
+  await counter.set(5n, modRevision);
+  await expect(counter.set(6n, modRevision)).rejects.toMatchObject({ reason: "conflict" });
 });
 
 testWithClient("textEvents delivers the event of a binary value, and refuses to show that as text", async (q) => {

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import * as z from "zod";
-import * as sdk from "../../../client/all.ts";
+import * as sdk from "../../helpers/sdk.ts";
 import { edgeReplica } from "../../../client/edge.ts";
 import * as hono from "../../../client/hono/hono.ts";
 import { betterAuthStorage } from "../../../client/stores/better-auth.ts";
@@ -117,14 +117,13 @@ async function takeMessage(): Promise<object> {
 
 const defineJobs = () => sdk.defineJobs({ a: sdk.job({}, String) }, { client: q, secret: SECRET });
 
-const COMPUTING =
-  "acknowledgedBy assign checkSchedule instanceUrl isQuorateError isUnavailable isUnknown json outcomeOf readToken scheduleKey shardOf stateIn";
+const COMPUTING = "assign etcdWire idbCache instanceUrl isQuorateError isUnavailable isUnknown json outcomeOf readToken shardOf";
 const TXN = "ifRevision ifAbsent ifPresent ifValue ifHeld acknowledge else request discard trackUnder commitWith";
 const HOLD = "guard releaseWith handOver unwatch";
 
 /** Each object with methods, and the methods to skip: those that are internal, send nothing and have no options, or are tested below. */
 const OBJECTS: [name: string, create: () => object | Promise<object>, skipped?: string][] = [
-  ["functions", () => sdk, `${COMPUTING} withLock whenGone pickInstance publishConfig revokeToken setLogger waitForMessages`],
+  ["functions", () => sdk, `${COMPUTING} withLock whenGone pickInstance publishConfig revokeToken setLogger`],
   ["q", () => q, "withLock"],
   ["keys", () => q.keys(newName()), "under at withCodec watchDecoded"],
   ["nearCache", () => q.nearCache(q.keys(newName())), "get entries"],
@@ -212,7 +211,6 @@ test.each<[string, () => unknown]>([
 test.each<[RegExp, () => unknown]>([
   [/lock with a session has no option "ttl"/, async () => q.lock("a", { session: await q.session(), ttl: "1m" })],
   [/connect takes one argument/, () => (sdk.connect as Callable)(URL, { token: "a" })],
-  [/connect takes one argument/, () => (sdk.connectAll as Callable)(URL, { token: "a" })],
   [/url and endpoints both name the store/, () => sdk.connect({ url: URL, endpoints: [URL] })],
   [/jurisdiction has no effect without binding/, () => sdk.connect({ url: URL, jurisdiction: "eu" })],
   [/given a value of the type AbortSignal/, () => q.kv.put("a", "", AbortSignal.abort() as never)],

@@ -2,7 +2,8 @@
 import { Hono } from "hono";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import * as z from "zod";
-import { type FullClient, bytes, connectAll, json, readConfig, text } from "../../../client/all.ts";
+import { type FullClient, bytes, connect, json, text } from "../../../client/all.ts";
+import { readConfig } from "../../../client/client.ts";
 import { jsonOf } from "../../../console/parts/recipes/yaml-conversion.ts";
 import { allOf, valuesIn } from "../../../console/parts/recipes/config-values.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
@@ -20,7 +21,7 @@ let q: FullClient;
 const ask = asking(() => server);
 beforeAll(async () => {
   server = await startDeployed();
-  q = connectAll(server.client);
+  q = connect(server.client);
 });
 afterAll(() => server.stop());
 

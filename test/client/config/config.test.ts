@@ -1,7 +1,8 @@
 /** The client's configuration API with typed values, on a store with virtual time. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
-import { type FullClient, json, setConfigSchema } from "../../../client/all.ts";
+import { type FullClient, json } from "../../../client/all.ts";
+import { setConfigSchema } from "../../../client/client.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

@@ -1,6 +1,6 @@
 /** Handles that have a lease: holds, waits for them, and registrations. */
 import { once } from "node:events";
-import * as sdk from "../../../client/all.ts";
+import * as sdk from "../../helpers/sdk.ts";
 import type { Context, Handle, Opened } from "./program.ts";
 import { GROUP, LONG, badKey, hasNews } from "./watches.ts";
 

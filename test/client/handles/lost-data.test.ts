@@ -1,6 +1,6 @@
 /** Readers notice a store that has lost its data, and do not mistake a member that lags for one. handles.test.ts tries all handles. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { type Fetch, type FullClient, connectAll, setLogger, text } from "../../../client/all.ts";
+import { type Fetch, type FullClient, connect, setLogger, text } from "../../../client/all.ts";
 import { edgeReplica } from "../../../client/edge.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import { v1Wire } from "../../../client/wire/v1.ts";
@@ -42,9 +42,9 @@ describe("after the store has lost its data", () => {
     const stop = new AbortController();
     const { signal } = stop;
     onTestFinished(() => stop.abort());
-    const q = connectAll({ url, fetch: send, ...(wire && { wire }) });
+    const q = connect({ url, fetch: send, ...(wire && { wire }) });
     for (let count = 0; count < 20; count++) await q.kv.put("a", "old");
-    return { q, url, send, signal, fresh: connectAll(after), lose: () => connections.abort() };
+    return { q, url, send, signal, fresh: connect(after), lose: () => connections.abort() };
   }
 
   const WIRES: [string, () => Wire][] = [

@@ -1,6 +1,6 @@
 /** What handles.test.ts leaves out: the load that a process causes, what its errors say, and its logger. All times are virtual. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { type ConnectOptions, type FullClient, connectAll, setLogger } from "../../../client/all.ts";
+import { type ConnectOptions, type FullClient, connect, setLogger } from "../../../client/all.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
 const url = "http://store.test";
@@ -28,7 +28,7 @@ function startProcess(isCluster = false) {
       return response;
     },
   };
-  return { network, connect: (endpoints = [url]): FullClient => connectAll({ ...shared, endpoints }) };
+  return { network, connect: (endpoints = [url]): FullClient => connect({ ...shared, endpoints }) };
 }
 
 test("new clients share their probes of a slow store", async () => {

@@ -1,7 +1,7 @@
 /** Handles that follow changes: iterations, waits for a state, local copies and consumers. */
 import { inspect } from "node:util";
 import * as z from "zod";
-import * as sdk from "../../../client/all.ts";
+import * as sdk from "../../helpers/sdk.ts";
 import { unstorageDriver } from "../../../client/stores/unstorage.ts";
 import type { Context, Handle, Opened } from "./program.ts";
 

@@ -2,7 +2,9 @@
 import { expect, test } from "vitest";
 import { STARTED_AT } from "../../../testing/memory-member.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
-import { type FullClient, extendMessage, presign, putSchedule, readToken, rejectMessage, takeMessages } from "../../../client/all.ts";
+import { type FullClient, presign, readToken } from "../../../client/all.ts";
+import { extendMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
+import { putSchedule, rejectMessage } from "../../../client/client.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
 const HOUR = 3_600_000;

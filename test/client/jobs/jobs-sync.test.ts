@@ -1,6 +1,7 @@
 /** Two releases of an application that sync their jobs, against the test store with authentication on. */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { type FullClient, defineJobs, fromEnv, job, listTargets } from "../../../client/all.ts";
+import { type FullClient, defineJobs, fromEnv, job } from "../../../client/all.ts";
+import { listTargets } from "../../../client/push/target.ts";
 import { createJobSet } from "../../../client/jobs/job-set.ts";
 import { errPermissionDenied } from "../../../core/errors.ts";
 import type { TestStore } from "../../../testing/test-store.ts";

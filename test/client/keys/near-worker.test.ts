@@ -1,7 +1,7 @@
 /** Local copies in a Worker, whose watches end with the request in which they began. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connectAll } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
 import { workerdBinary } from "../../../runtime-worker/local/workerd.ts";
 import { type DeployedServer, startDeployed } from "../../helpers/start-deployed.ts";
 import { type WorkerProcess, startWorker } from "../../helpers/start-worker.ts";
@@ -33,7 +33,7 @@ describe.skipIf(workerdBinary() === undefined)("in a Worker", () => {
   }
 
   async function write(value: string): Promise<void> {
-    const q = connectAll(server.client);
+    const q = connect(server.client);
     await Promise.all([q.kv.put("near/a", value), q.config("near").set("a", value)]);
   }
 

@@ -1,6 +1,7 @@
 /** Each operation takes one request, even through a follower, for a user restricted to the keys of one name, and if it is refused. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type Fetch, type FullClient, breakLock, connectAll, releaseLock, resumeWrite } from "../../../client/all.ts";
+import { type Fetch, type FullClient, connect } from "../../../client/all.ts";
+import { breakLock, releaseLock } from "../../../client/client.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import { addUsers, call, tokenOf } from "../../auth/users.ts";
 import { Cluster } from "../../helpers/start-cluster.ts";
@@ -26,7 +27,7 @@ beforeAll(async () => {
     requests++;
     return fetch(to, init);
   };
-  q = connectAll({ url, token: await tokenOf(server, "u"), fetch: counted });
+  q = connect({ url, token: await tokenOf(server, "u"), fetch: counted });
 });
 afterAll(() => cluster.stop());
 
@@ -41,7 +42,7 @@ async function once<T>(operation: () => Promise<T>): Promise<T | string> {
 test("holds are taken over, changed and force-released", async () => {
   const [lock, writer] = [await q.lock("mine", { ttl: "1m" }), await q.rwlock("mine").write({ ttl: "1m" })];
   expect(await once(() => q.resume(lock.toJSON()))).toMatchObject({ fence: lock.fence });
-  const taken = await resumeWrite(q, writer.toJSON());
+  const taken = await q.resumeWrite(writer.toJSON());
   expect(await once(() => taken.downgrade())).toMatchObject({ mode: "read", fence: writer.fence });
   expect(await once(() => breakLock(q, "mine"))).toMatchObject({ lease: lock.lease });
   expect(await once(() => breakLock(q, "mine"))).toBeNull();
@@ -62,8 +63,8 @@ test.each([
   ["v3", etcdWire()],
 ])("a release over %s revokes its lease, unless that has a lock that the user cannot see", async (api, wire) => {
   const { process: server, url } = cluster.members[0]!;
-  const root = connectAll({ url, token: await tokenOf(server, "root") });
-  const user = connectAll({ url, wire, token: await tokenOf(server, "u") });
+  const root = connect({ url, token: await tokenOf(server, "root") });
+  const user = connect({ url, wire, token: await tokenOf(server, "u") });
   const name = `mine-${api}`;
   await using session = await root.session({ ttl: "5m" });
   await root.lock(name, { session });

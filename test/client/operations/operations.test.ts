@@ -4,21 +4,18 @@ import {
   acknowledge,
   acknowledgeConfig,
   breakLock,
-  configRollout,
-  downgradeRw,
   electionState,
-  extendMessage,
   outcomeOf,
   queueForElection,
   rejectMessage,
   resumeHold,
-  resumeWrite,
   rollBackConfig,
   rwState,
-  takeMessages,
   text,
   transferElection,
 } from "../../../client/client.ts";
+import { configRollout } from "../../../core/recipes/config/rollout.ts";
+import { extendMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
 import { type Fault, type TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
@@ -61,7 +58,7 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
     const results = await withEachFault(async (store, { q, network }) => {
       const other = store.client().q;
       const writer = await store.run(other.rwlock("w").write());
-      const reader = await store.run(downgradeRw(q, "w", writer.lease));
+      const reader = await store.run(q.rwlock("w").downgrade(writer.lease));
       await store.run(other.election("e").campaign("first"));
       const next = await store.run(queueForElection(store.client().q, "e", text.encode("next"), { wait: 0 }));
       await store.run(transferElection(q, "e", next.lease));
@@ -80,7 +77,7 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
       const [lock, writer] = [await store.run(other.lock("l")), await store.run(other.rwlock("w").write())];
       for (const { session } of [lock, writer]) session.detach();
       const taken = await store.run(resumeHold(q, lock.toJSON()));
-      const reader = await store.run((await store.run(resumeWrite(q, writer.toJSON()))).downgrade());
+      const reader = await store.run((await store.run(q.resumeWrite(writer.toJSON()))).downgrade());
       const requests = network.requests.length;
       const { holders } = await store.run(rwState(other, "w"));
       const isSame = taken.guardHeader === lock.guardHeader && reader.fence === writer.fence && holders[0]?.lease === writer.lease;

@@ -1,5 +1,5 @@
 /** Short programs that together make the calls of the client that write. Tests run them under different conditions and compare. */
-import * as sdk from "../../../client/all.ts";
+import * as sdk from "../../helpers/sdk.ts";
 
 const { text } = sdk;
 const ttl = "10m";

@@ -1,6 +1,6 @@
 /** Repeated requests at real servers that have just started. repeated-calls.test.ts has all calls, in memory. */
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
 import { type DeployedStore, startDeployed, startDeployedWorker } from "../../helpers/start-deployed.ts";
 import { workerd } from "../../helpers/start-quorate-worker.ts";
 
@@ -10,7 +10,7 @@ async function repeating(url: string, init: RequestInit): Promise<Response> {
 }
 
 async function expectEffectsOnce({ client }: DeployedStore): Promise<void> {
-  const q = connectAll({ ...client, fetch: repeating });
+  const q = connect({ ...client, fetch: repeating });
   await q.kv.put("balance", "100", { ifRevision: 0, ttl: "10m" });
   await q.kv.update("balance", (value) => `${Number(value) - 10}`);
   expect(await q.kv.get("balance")).toMatchObject({ value: "90", version: 2 });
@@ -19,7 +19,7 @@ async function expectEffectsOnce({ client }: DeployedStore): Promise<void> {
   expect([(await q.queue("q").take()).length, (await q.queue("q").take()).length]).toEqual([1, 0]);
   expect(await q.withLock("l", { ttl: "10m" }, async () => "done")).toBe("done");
   // Without a custom `fetch`, the signal watches the lock through a WebSocket on Workers.
-  for (const one of [q, connectAll(client)]) {
+  for (const one of [q, connect(client)]) {
     const signal = await one.withLock("l", { read: ["balance"] }, async (hold, { values }) => {
       await hold
         .txn()

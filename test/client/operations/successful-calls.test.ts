@@ -1,6 +1,6 @@
 /** An error costs a stack trace, so calls that succeed must not construct any. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type FullClient, connectAll } from "../../../client/all.ts";
+import { type FullClient, connect } from "../../../client/all.ts";
 import { QuorateError } from "../../../core/errors.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
@@ -19,7 +19,7 @@ test.each<[string, (q: FullClient) => Promise<unknown>]>([
     isServing = true;
     return network.fetch(url, init).finally(() => (isServing = false));
   };
-  const q = connectAll({ url: "http://store.test", fetch, platform: { ...direct.host, wallMs: () => store.time.now } });
+  const q = connect({ url: "http://store.test", fetch, platform: { ...direct.host, wallMs: () => store.time.now } });
   await store.run(q.withLock("first", async () => {})); // creates the errors that later calls share
   class Recorded extends Error {
     constructor(message?: string) {

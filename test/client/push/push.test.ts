@@ -2,7 +2,8 @@
 import { Hono } from "hono";
 import { Webhook } from "standardwebhooks";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type FullClient, type PushedMessage, type SubscriptionEvent, json, listTargets, verifyDelivery } from "../../../client/all.ts";
+import { type FullClient, type PushedMessage, type SubscriptionEvent, json, verifyDelivery } from "../../../client/all.ts";
+import { listTargets } from "../../../client/push/target.ts";
 import { delivery } from "../../../client/hono/hono.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";

@@ -1,7 +1,7 @@
 /** The client's queues and schedules with typed values, on a store with virtual time. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
-import { type FullClient, connectAll, json } from "../../../client/all.ts";
+import { type FullClient, connect, json } from "../../../client/all.ts";
 import type { QuorateError } from "../../../core/errors.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
@@ -112,7 +112,7 @@ test("more dead messages than a request has time for are delivered again, as lon
     if (dead === 0) return Response.json({ count: 5 });
     return new Promise((_, reject) => init!.signal!.addEventListener("abort", () => reject(new Error(`${String(url)} was aborted`))));
   };
-  const messages = connectAll({ url: "http://x", retry: { attemptMs: 10 }, fetch }).queue("mail").dead;
+  const messages = connect({ url: "http://x", retry: { attemptMs: 10 }, fetch }).queue("mail").dead;
   expect([await messages.redrive(), keys.size]).toEqual([5, 1]);
   [dead, least] = [5, 4];
   await expect(messages.redrive()).rejects.toMatchObject({ reason: "timeout" });

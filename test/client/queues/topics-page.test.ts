@@ -1,6 +1,8 @@
 /** The options, guarantees and failures of docs/recipes/topics.md. */
 import { expect } from "vitest";
-import { type FullClient, type TopicMessage, deleteCursor, json, moveCursor, readCursor, readRetention } from "../../../client/all.ts";
+import { type FullClient, type TopicMessage, json } from "../../../client/all.ts";
+import { deleteCursor } from "../../../client/client.ts";
+import { moveCursor, readCursor, readRetention } from "../../../core/recipes/queues/topic.ts";
 import { restoreTest, sentenceTests } from "./sentence-tests.ts";
 
 const test = sentenceTests(["topics:t:manage"]);

@@ -1,6 +1,7 @@
 /** The sentences under Options, Guarantees and Failures in docs/recipes/groups.md. */
 import { beforeEach, expect, test } from "vitest";
-import { type JoinOptions, type Membership, type WatchGroupOptions, assign, whenGroup } from "../../../client/all.ts";
+import { type JoinOptions, type Membership, type WatchGroupOptions, assign } from "../../../client/all.ts";
+import { whenGroup } from "../../../core/recipes/registry/groups.ts";
 import { type RegistryLab, startRegistryLab } from "../../helpers/registry-lab.ts";
 
 let store: RegistryLab["store"];

@@ -1,6 +1,7 @@
 /** The sentences under Options, Guarantees and Failures in docs/recipes/pools.md. See also pool-traffic.test.ts. */
 import { beforeEach, expect, test } from "vitest";
-import { type NodeStatus, type PickOptions, type Pool, type PoolMember, readPool } from "../../../client/all.ts";
+import type { NodeStatus, PickOptions, Pool, PoolMember } from "../../../client/all.ts";
+import { readPool } from "../../../core/recipes/registry/pools.ts";
 import { setLogger } from "../../../client/log.ts";
 import { type RegistryLab, startRegistryLab } from "../../helpers/registry-lab.ts";
 

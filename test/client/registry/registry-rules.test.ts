@@ -1,6 +1,8 @@
 /** Bad values, unused options and overlapping calls in pools, groups and services. */
 import { beforeEach, expect, test } from "vitest";
-import { connectAll, readPool, watchServices } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
+import { readPool } from "../../../core/recipes/registry/pools.ts";
+import { watchServices } from "../../../client/client.ts";
 import { type RegistryLab, startRegistryLab } from "../../helpers/registry-lab.ts";
 
 let store: RegistryLab["store"];
@@ -104,7 +106,7 @@ test("overlapping updates, a drain and a leave take effect in order", async () =
 test.each(["update", "leave"])("a failed update that arrives late does not undo a later %s", async (last) => {
   const { network, q: other } = store.client();
   const delayed: (() => Promise<unknown>)[] = [];
-  const client = connectAll({
+  const client = connect({
     url: "http://store.test",
     platform: { ...other.host, wallMs: () => other.host.clockMs() },
     fetch: (url, init) => {

@@ -1,6 +1,6 @@
 /** A registration outlives a restore. A second store stands for the backup, in which an earlier process has the same ID. */
 import { expect, test } from "vitest";
-import { connectAll } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
 test.each([undefined, "chosen"])("a running instance replaces the older entry of a backup (secret: %s)", async (secret) => {
@@ -12,7 +12,7 @@ test.each([undefined, "chosen"])("a running instance replaces the older entry of
 
   let { network } = original.client();
   const platform = { ...original.client().q.host, wallMs: () => original.time.now };
-  const q = connectAll({ url: "http://store.test", fetch: (url, init) => network.fetch(url, init), platform });
+  const q = connect({ url: "http://store.test", fetch: (url, init) => network.fetch(url, init), platform });
   for (const key of ["a", "b", "c"]) await original.run(q.kv.put(key, ""));
   const { signal } = await original.run(q.services.register("api", "1", { address: "10.0.0.2" }, { secret }));
   network.breakConnections();

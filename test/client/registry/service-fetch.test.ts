@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { Hono } from "hono";
 import { hc } from "hono/client";
 import { expect, onTestFinished, test } from "vitest";
-import { connectAll } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
 import { startQuorate } from "../../helpers/start-quorate.ts";
 
 const routes = new Hono().get("/orders", (c) => c.text("")).post("/orders", (c) => c.text(""));
@@ -34,10 +34,10 @@ test("with one of three instances killed and then the store stopped, no GET fail
     await once(server.listen(0, "127.0.0.1"), "listening");
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
     killedUrl ||= url;
-    await connectAll(store.url).services.announce("api", zone, { url, zone });
+    await connect(store.url).services.announce("api", zone, { url, zone });
   }
   // Each caller prefers the instance that is killed, and has to find out by itself: a `fetch` of its own gives it its own cache.
-  const newClient = () => connectAll({ url: store.url, fetch: (url, init) => fetch(url, init) });
+  const newClient = () => connect({ url: store.url, fetch: (url, init) => fetch(url, init) });
   const newCaller = () => hc<typeof routes>("http://api", { fetch: newClient().services.fetch("api", { zone: "a", maxAge: "0s" }) });
   const [reader, writer] = [newCaller(), newCaller()];
 

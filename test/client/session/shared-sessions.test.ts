@@ -1,6 +1,6 @@
 /** Holds that share a session exclude each other, and end one by one. All times are virtual. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import * as sdk from "../../../client/all.ts";
+import * as sdk from "../../helpers/sdk.ts";
 import type { AcquireOptions, Hold } from "../../../client/all.ts";
 import { Registration } from "../../../client/registry/registration.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";

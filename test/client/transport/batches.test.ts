@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { TestStore } from "../../../testing/test-store.ts";
-import { type FullClient, connectAll } from "../../../client/all.ts";
+import { type FullClient, connect } from "../../../client/all.ts";
 import { outcomeOf } from "../../../client/outcome.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
@@ -22,7 +22,7 @@ function connectThroughProxy(bytesMax: number): FullClient {
     statuses.push(response.status);
     return response;
   };
-  return connectAll({ url: "http://store.test", fetch, platform: { ...q.host, wallMs: () => store.time.now } });
+  return connect({ url: "http://store.test", fetch, platform: { ...q.host, wallMs: () => store.time.now } });
 }
 
 test.each(["x", "€"])("batches of %s stay below 1 MiB", async (character) => {
@@ -66,7 +66,7 @@ test("writes are not sent again in other batches if an earlier attempt may have 
     await network.fetch(url, init);
     throw new TypeError("connection reset");
   };
-  const { kv } = connectAll({
+  const { kv } = connect({
     endpoints: ["http://a.test", "http://b.test"],
     fetch,
     platform: { ...q.host, wallMs: () => store.time.now },

@@ -1,6 +1,6 @@
 /** A burst of calls takes longer, but does not time out or make other calls lose their leases. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { type FullClient, connectAll, job } from "../../../client/all.ts";
+import { type FullClient, connect as connectClient, job } from "../../../client/all.ts";
 import type { ConnectOptions } from "../../../client/connect.ts";
 import type { Platform } from "../../../client/host.ts";
 import { createJobSet } from "../../../client/jobs/job-set.ts";
@@ -41,7 +41,7 @@ beforeEach(async () => {
     replaceResponse = undefined;
     return replace?.() ?? response;
   };
-  connect = (options) => connectAll({ endpoints: ["http://store.test"], fetch, platform, ...options });
+  connect = (options) => connectClient({ endpoints: ["http://store.test"], fetch, platform, ...options });
   q = connect();
 });
 afterEach(() => store[Symbol.asyncDispose]());

@@ -1,7 +1,7 @@
 /** The calls of a busy process share requests. Uses the global `fetch` and a real server, and a client for each call, as apps do. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
-import { type FullClient, Limiter, connectAll, fromEnv } from "../../../client/all.ts";
+import { type FullClient, Limiter, connect, fromEnv } from "../../../client/all.ts";
 import { outcomeOf } from "../../../client/outcome.ts";
 import { createLogger } from "../../../runtime-node/observability/logger.ts";
 import { type RunningServer, startServer } from "../../../runtime-node/server.ts";
@@ -45,7 +45,7 @@ async function post(path: string, body: object, authorization = ROOT): Promise<R
 
 const tokenFor = async (allow: string[]): Promise<string> =>
   ((await (await post("/v1/tokens", { allow, ttl: "1h" })).json()) as { token: string }).token;
-const client = (own = token): FullClient => connectAll({ url, token: own, retry });
+const client = (own = token): FullClient => connect({ url, token: own, retry });
 const times = <T>(count: number, call: (n: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length: count }, (_, n) => call(n)));
 const batches = (): Sent[] => sent.filter(({ path }) => path === "/v1/calls");
@@ -255,7 +255,7 @@ test.each([404, 403])("after a batch is refused with %i, as by a proxy, calls ar
 test("middleware that guards a path is not bypassed, even if it is added later", async () => {
   const embedded = await start();
   try {
-    const add = (name: string) => outcomeOf(connectAll(embedded.urls[0]!).counter(name).add(1));
+    const add = (name: string) => outcomeOf(connect(embedded.urls[0]!).counter(name).add(1));
     await add("first");
     embedded.app.use("/v1/counters/secret", async (context) => context.text("no", 403));
     const outcomes = await times(6, (n) => add(n % 2 === 0 ? "open" : "secret"));
@@ -296,7 +296,7 @@ test.each<[string, PropertyKey]>([
 
 test("a custom fetch gets each call by itself", async () => {
   const own: typeof fetch = (target, init) => fetch(target, init);
-  for (let round = 0; round < 2; round++) await times(5, () => connectAll({ url, token, fetch: own }).kv.get("a"));
+  for (let round = 0; round < 2; round++) await times(5, () => connect({ url, token, fetch: own }).kv.get("a"));
   expect(batches()).toEqual([]);
 });
 

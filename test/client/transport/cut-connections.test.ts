@@ -1,7 +1,7 @@
 /** The client while members are killed and connections are cut, over real sockets. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { connectAll } from "../../../client/all.ts";
-import { connect, isUnknown } from "../../../client/client.ts";
+import { connect } from "../../../client/all.ts";
+import { isUnknown } from "../../../client/client.ts";
 import type { Keys } from "../../../client/keys/keys.ts";
 import { CutProxy } from "../../helpers/cut-proxy.ts";
 import { NAMESPACE } from "../../helpers/deployment.ts";
@@ -92,10 +92,10 @@ describe("through a proxy that cuts connections", () => {
   });
 
   test("a lock is acquired only once, even if replies are lost", async () => {
-    const q = connectAll({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token, retry: { attemptMs: 300 } });
+    const q = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token, retry: { attemptMs: 300 } });
     proxy.silence();
     const asked = q.lock("cut", { ttl: "10s" });
-    const other = connectAll(server.client);
+    const other = connect(server.client);
     // Wait until the server has granted the lock, although the client has not received the reply.
     while (!(await other.lockState("cut")).holder);
     proxy.cut();
@@ -138,7 +138,7 @@ describe("with three members", () => {
   });
 
   test("a lock is kept when the leader is killed, and its session is renewed", async () => {
-    const q = connectAll({ endpoints: cluster.urls });
+    const q = connect({ endpoints: cluster.urls });
     await using hold = await q.lock("members", { ttl: "10s" });
     const leader = await cluster.untilLeader();
     await cluster.member(leader).process.kill("SIGKILL");

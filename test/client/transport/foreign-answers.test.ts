@@ -17,21 +17,19 @@ import {
   checkFence,
   closeBarrier,
   connect,
+  downgradeRw,
   deleteLimit,
   deleteQueue,
   deleteSemaphore,
   deleteTopic,
   directTask,
-  downgradeRw,
   enqueue,
   enterRendezvous,
-  extendMessage,
   leaveRendezvous,
   limitState,
   pickInstance,
   pickNode,
   publish,
-  publishConfig,
   purgeDead,
   putSchedule,
   queueForElection,
@@ -60,12 +58,13 @@ import {
   setCounter,
   setGate,
   takeFromLimit,
-  takeMessages,
   transferElection,
   tryLock,
   tryPermits,
   waitAtBarrier,
 } from "../../../client/client.ts";
+import { extendMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
+import { publishConfig } from "../../../client/config/config-operations.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import type * as recipes from "../../../client/operations/recipes-here.ts";
 import { EMPTY, ascii } from "../../../core/bytes/bytes.ts";

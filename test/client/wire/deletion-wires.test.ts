@@ -1,6 +1,7 @@
 /** Deletions, and the state of a rate limit, over each wire protocol. test/v1/recipe-deletions.test.ts has their semantics. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connectAll, deleteQueue, setLimit, setSemaphoreLimit } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
+import { deleteQueue, setLimit, setSemaphoreLimit } from "../../../client/client.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import { type DeployedServer, startDeployed } from "../../helpers/start-deployed.ts";
 
@@ -16,7 +17,7 @@ test.each([
   ["v3", etcdWire()],
 ])("a limit is read, reset and deleted with only the API %s", async (api, wire) => {
   const apis = new Set<string | undefined>();
-  const q = connectAll({
+  const q = connect({
     ...server.client,
     wire,
     fetch: (url, init) => (apis.add(url.slice(server.url.length).split("/")[1]), fetch(url, init)),
@@ -32,7 +33,7 @@ test.each([
 });
 
 test("queues, topics and semaphores are deleted over etcd's wire", async () => {
-  const [own, q] = [connectAll(server.client), connectAll({ ...server.client, wire: etcdWire() })];
+  const [own, q] = [connect(server.client), connect({ ...server.client, wire: etcdWire() })];
   await Promise.all([own.queue("a").put("1"), own.topic("a").publish("1"), setSemaphoreLimit(own, "a", 1)]);
   const counts = () => Promise.all(["queues", "topics", "sem"].map((kind) => own.keys(`/quorate/${kind}/`).count()));
   expect(await counts()).not.toContain(0);

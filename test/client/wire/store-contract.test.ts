@@ -1,6 +1,6 @@
 /** Runs the contract for stores on the client's implementations, over real connections. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connectAll } from "../../../client/all.ts";
+import { connect as connectClient } from "../../../client/all.ts";
 import { connect } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import type { Wire } from "../../../client/wire/wire.ts";
@@ -58,7 +58,7 @@ describe.each(SIDES)("$name", ({ name, start, wire, options }) => {
   });
 
   test.runIf(start === startEtcd)("refuses a queue, of which no key remains", async () => {
-    const q = connectAll({ url: server.url, wire: wire?.() });
+    const q = connectClient({ url: server.url, wire: wire?.() });
     await expect(q.queue("q").put("1")).rejects.toMatchObject({ reason: "unsupported" });
     await expect(q.queue("q").take()).rejects.toMatchObject({ reason: "unsupported" });
     expect(await q.keys("/quorate/queues/").count()).toBe(0);
@@ -70,7 +70,7 @@ describe.each(SIDES)("$name", ({ name, start, wire, options }) => {
   });
 
   test("supports locks and elections", async () => {
-    const [one, other] = [1, 2].map(() => connectAll({ url: server.url, wire: wire?.() }));
+    const [one, other] = [1, 2].map(() => connectClient({ url: server.url, wire: wire?.() }));
     const hold = await one!.lock("wire", { ttl: "5s" });
     expect(await other!.tryLock("wire")).toBeNull();
     const next = other!.lock("wire", { ttl: "5s" });

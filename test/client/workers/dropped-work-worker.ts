@@ -1,5 +1,5 @@
 /** A Worker whose requests share work, for `dropped-work.test.ts`. The first use of each kind is slow, and its request does not wait for it. */
-import { connectAll } from "../../../client/all.ts";
+import { connect } from "../../../client/all.ts";
 import { edgeReplica } from "../../../client/edge.ts";
 
 /** Delays the first call of a function beyond the end of its request. */
@@ -13,8 +13,8 @@ function slowAtFirst<Args extends unknown[], T>(call: (...args: Args) => Promise
 
 function usesOf(url: string): Record<string, () => Promise<unknown>> {
   const send = (target: string, init: RequestInit): Promise<Response> => fetch(target, init);
-  const { kv } = connectAll({ url, token: slowAtFirst(async () => "") });
-  const sequence = connectAll({ url, fetch: slowAtFirst(send) }).sequence("a");
+  const { kv } = connect({ url, token: slowAtFirst(async () => "") });
+  const sequence = connect({ url, fetch: slowAtFirst(send) }).sequence("a");
   const replica = edgeReplica({ url, fetch: slowAtFirst(send) });
   const read = async (): Promise<string> => (await replica(new Request("http://edge.test/v1/kv/a?serializable"))).text();
   return {

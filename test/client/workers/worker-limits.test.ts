@@ -1,6 +1,6 @@
 /** Cloudflare's limits during long waits and failures, on virtual time. worker/limits.test.ts runs the recipes in workerd. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { type FullClient, connectAll, isUnavailable, isUnknown } from "../../../client/all.ts";
+import { type FullClient, connect as connectClient, isUnavailable, isUnknown } from "../../../client/all.ts";
 import type { Fetch } from "../../../client/transport/http-store.ts";
 import { IDS, type Id } from "../../helpers/lab-cluster.ts";
 import { threeMembers, urlOf } from "../three-members.ts";
@@ -38,7 +38,7 @@ const limitedFetch: Fetch = async (url, init) => {
 
 const other = (): FullClient => lab.client([lab.leader]);
 const connect = (endpoints: readonly string[], fetch = limitedFetch): FullClient =>
-  connectAll({ endpoints, fetch, platform: { ...other().host, wallMs: () => lab.time.now } });
+  connectClient({ endpoints, fetch, platform: { ...other().host, wallMs: () => lab.time.now } });
 const failure = (call: Promise<unknown>): Promise<unknown> => lab.time.run(call.catch((error: unknown) => error));
 const blamesStore = (): boolean => logged.some((line) => line.includes("is unavailable"));
 
@@ -156,7 +156,7 @@ describe("without subrequests", () => {
   });
 
   test("a token function's error is reported in the same way", async () => {
-    const q = connectAll({ url: BALANCER, fetch: limitedFetch, token: () => Promise.reject(new Error(REFUSAL)) });
+    const q = connectClient({ url: BALANCER, fetch: limitedFetch, token: () => Promise.reject(new Error(REFUSAL)) });
     await expect(q.kv.get("a")).rejects.toMatchObject(OUT_OF_SUBREQUESTS);
   });
 

@@ -1,5 +1,5 @@
 /** A Worker that uses the client, for `worker.test.ts`. */
-import { connectAll, outcomeOf } from "../../../client/all.ts";
+import { connect, outcomeOf } from "../../../client/all.ts";
 
 interface Env {
   readonly STORE: string;
@@ -12,7 +12,7 @@ interface Context {
 
 export default {
   async fetch(request: Request, env: Env, context: Context): Promise<Response> {
-    const q = connectAll({ url: env.STORE, token: env.TOKEN, waitUntil: (work) => context.waitUntil(work) });
+    const q = connect({ url: env.STORE, token: env.TOKEN, waitUntil: (work) => context.waitUntil(work) });
     const { pathname } = new URL(request.url);
     if (pathname === "/count") {
       // Released after the response.
@@ -33,7 +33,7 @@ export default {
       }
       return Response.json(seen);
     }
-    const nobody = connectAll({ url: "http://127.0.0.1:1", retry: { attempts: 1 } });
+    const nobody = connect({ url: "http://127.0.0.1:1", retry: { attempts: 1 } });
     const { kind } = await outcomeOf(nobody.kv.put("a", "1"));
     return Response.json({ kind, clock: q.host.clockMs() });
   },

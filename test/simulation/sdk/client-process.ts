@@ -1,5 +1,5 @@
 /** A process of an application: the published client, on timers and a network that can be frozen. */
-import { type ConnectOptions, type FullClient, connectAll } from "../../../client/all.ts";
+import { type ConnectOptions, type FullClient, connect } from "../../../client/all.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import { STARTED_AT, randomBytes } from "../../../testing/memory-member.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";
@@ -24,7 +24,7 @@ export class ClientProcess {
     this.rng = new SeededRandom(lab.seed, name);
     this.network = new Network(lab, name, () => this.#thawed);
     const prng = new Xoshiro128(lab.seed, `${name} bytes`);
-    this.q = connectAll({
+    this.q = connect({
       ...options,
       endpoints: this.rng.shuffle(ENDPOINTS),
       fetch: this.network.fetch,

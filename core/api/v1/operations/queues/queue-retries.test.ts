@@ -1,6 +1,8 @@
 /** Retries of messages, and repeated requests of consumers. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Queue, messagesInFlight, takeMessages, text } from "../../../../../client/client.ts";
+import { Queue, text } from "../../../../../client/client.ts";
+import { messagesInFlight } from "../../../../recipes/queues/queue-state.ts";
+import { takeMessages } from "../../../../../client/queues/queue-operations.ts";
 import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../../../../testing/test-store.ts";
 

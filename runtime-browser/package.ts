@@ -1,0 +1,3 @@
+/** The entry point `quorate/browser`. */
+export { serveStore } from "./service-worker.ts";
+export { type BrowserStore, type StoreOptions, openStore } from "./store.ts";
