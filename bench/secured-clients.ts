@@ -1,6 +1,6 @@
 /** Connects to a store of secured-stores.ts, also from another process. */
 import { Etcd3 } from "etcd3";
-import { connect } from "../client/client.ts";
+import { connect } from "../client/tiny.ts";
 import type { Defer } from "./cleanup.ts";
 import { type Operations, etcdOperations, quorateOperations, redisOperations } from "./load/production-operations.ts";
 import { importPackage } from "./peers/packages.ts";

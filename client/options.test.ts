@@ -3,7 +3,7 @@ import { Hono, type MiddlewareHandler } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { startTestStore } from "../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../testing/test-store.ts";
-import * as sdk from "./client.ts";
+import * as sdk from "./tiny.ts";
 import { config, exclusive, idempotent } from "./hono/hono.ts";
 import { rateLimitStore } from "./stores/rate-limiter.ts";
 

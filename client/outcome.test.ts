@@ -4,7 +4,7 @@ import { problemOf } from "../core/api/http/problem.ts";
 import { type QuorateError, errInvalidAuthToken, errPermissionDenied, errTimeout } from "../core/errors.ts";
 import { withRetries } from "../core/recipes/retry.ts";
 import { TestStore } from "../testing/test-store.ts";
-import { type Client, Queue, acquireLock, addToCounter, connect, outcomeOf, text } from "./client.ts";
+import { type Client, Queue, acquireLock, addToCounter, connect, outcomeOf, text } from "./tiny.ts";
 import { acknowledge } from "./queues/queue-operations.ts";
 
 const ENDPOINTS = ["http://a.test", "http://b.test"];

@@ -1,6 +1,6 @@
 import { Hono } from "hono";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect } from "../client/client.ts";
+import { connect } from "../client/tiny.ts";
 import { tempDir } from "../test/helpers/temp-dir.ts";
 import { untilTrue } from "../test/helpers/until-ready.ts";
 import { type RunningServer, startServer } from "./server.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
-import { connect } from "../client/client.ts";
+import { connect } from "../client/tiny.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../core/recipes/requests.ts";
 import { SEAL_BYTES_MIN, sealedBytes } from "../core/store/snapshot/snapshot-seal.ts";

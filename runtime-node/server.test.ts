@@ -6,7 +6,7 @@ import { Hono, type MiddlewareHandler } from "hono";
 import { compress } from "hono/compress";
 import { etag } from "hono/etag";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { connect, registerService } from "../client/client.ts";
+import { connect, registerService } from "../client/tiny.ts";
 import { EMPTY } from "../core/bytes/bytes.ts";
 import { freePort } from "../test/helpers/free-port.ts";
 import { GrpcClient } from "../test/helpers/grpc-client.ts";

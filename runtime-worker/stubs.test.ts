@@ -1,7 +1,7 @@
 /** The Worker and the binding client, with objects that fail as those of the platform do. */
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { addToCounter, connect, fromEnv } from "../client/client.ts";
+import { addToCounter, connect, fromEnv } from "../client/tiny.ts";
 import { platform } from "../client/host.ts";
 import { ascii } from "../core/bytes/bytes.ts";
 import { oneKey } from "../core/recipes/requests.ts";

@@ -20,7 +20,7 @@ const ROOT = join(FOLDER, "..");
 /** The source of each entry. */
 const ENTRIES: Readonly<Record<string, string>> = {
   all: "client/all",
-  tiny: "client/client",
+  tiny: "client/tiny",
   hono: "client/hono/hono",
   unstorage: "client/stores/unstorage",
 };

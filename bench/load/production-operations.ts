@@ -1,7 +1,7 @@
 /** What an application does most, through the usual JavaScript client of each store. */
 import { equal, ok } from "node:assert/strict";
 import type { Etcd3 } from "etcd3";
-import { type Client, Limiter, acquireLock, withLock } from "../../client/client.ts";
+import { type Client, Limiter, acquireLock, withLock } from "../../client/tiny.ts";
 import type { RedisClient } from "../peers/packages.ts";
 import { REDIS_UNLOCK } from "../redis.ts";
 

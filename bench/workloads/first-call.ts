@@ -35,7 +35,7 @@ export function firstCall({ rounds, progress }: ThroughputOptions): Promise<Row[
     const folder = tempDir("first-call");
     const [client, authority] = [join(folder, "client.mjs"), join(folder, "authority.pem")];
     // Like the package, this is bundled JavaScript. The sources would add the time to remove their types.
-    await build({ entryPoints: [join(PROJECT_ROOT, "client", "client.ts")], bundle: true, format: "esm", outfile: client });
+    await build({ entryPoints: [join(PROJECT_ROOT, "client", "tiny.ts")], bundle: true, format: "esm", outfile: client });
     writeFileSync(authority, systems[0]!.access.ca);
     const moduleOf = ({ api }: Access): string =>
       api === "quorate" ? pathToFileURL(client).href : api === "etcd" ? import.meta.resolve("etcd3") : packageUrl("ioredis");

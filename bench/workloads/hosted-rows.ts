@@ -3,7 +3,7 @@
  * ends only when the leases have expired and the history is freed, because the platform bills these rows too.
  */
 import { join } from "node:path";
-import { type Client, Limiter, Queue, acquireLock, addToCounter, connect, text } from "../../client/client.ts";
+import { type Client, Limiter, Queue, acquireLock, addToCounter, connect, text } from "../../client/tiny.ts";
 import { startQuorateWorker } from "../../test/helpers/start-quorate-worker.ts";
 import { untilTrue } from "../../test/helpers/until-ready.ts";
 import type { Row } from "../row.ts";

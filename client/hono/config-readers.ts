@@ -1,5 +1,5 @@
 /** The two ways in which the `config` middleware types a configuration: by a schema, or by the types of defaults. */
-import type { ConfigSnapshot, RecipeContext, StandardSchema } from "../client.ts";
+import type { ConfigSnapshot, RecipeContext, StandardSchema } from "../tiny.ts";
 import { type ConfigEntries, ConfigHistory, type ConfigState } from "../config/config-history.ts";
 import { type Checked, type ConfigIssue, checkState } from "../config/config-schema.ts";
 import { replaceInvalidValues } from "../config/invalid-keys.ts";

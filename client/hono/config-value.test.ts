@@ -1,6 +1,6 @@
 import { Hono } from "hono";
 import { expect, test } from "vitest";
-import { Config, text } from "../client.ts";
+import { Config, text } from "../tiny.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import { config } from "./config.ts";
 

@@ -4,7 +4,7 @@ import { CacheTable, cacheKey } from "../cached/cache-table.ts";
 import { CachedRead } from "../cached/cached-read.ts";
 import { type Tagged, readIfChanged } from "../cached/conditional-read.ts";
 import { configRoute } from "../cached/config-route.ts";
-import type { ConfigSnapshot, Duration, StandardSchema } from "../client.ts";
+import type { ConfigSnapshot, Duration, StandardSchema } from "../tiny.ts";
 import { isConfigSchema } from "../config/config-schema.ts";
 import type { HttpStore } from "../transport/http-store.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";

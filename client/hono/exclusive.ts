@@ -1,6 +1,6 @@
 /** Lets one request at a time through, across all instances of a program. */
 import type { Context, MiddlewareHandler } from "hono";
-import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../client.ts";
+import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../tiny.ts";
 import { runUnderLock } from "../locks/nested-locks.ts";
 import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";

@@ -2,7 +2,7 @@
 import { type Handler, Hono, type MiddlewareHandler } from "hono";
 import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { Client, Config, type Hold, acquireLock, connect, text } from "../client.ts";
+import { Client, Config, type Hold, acquireLock, connect, text } from "../tiny.ts";
 import { errBadField, errNoSpace } from "../../core/errors.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../testing/test-store.ts";

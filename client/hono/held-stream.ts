@@ -1,6 +1,6 @@
 /** A handler that returns a stream is still working, so its lock is released when the body ends. */
 import type { Context } from "hono";
-import type { Client, Hold } from "../client.ts";
+import type { Client, Hold } from "../tiny.ts";
 import { whenAborted } from "../../core/recipes/when-aborted.ts";
 import { WHOLE_BODY_MS, atMost, replaceBody } from "./call-store.ts";
 

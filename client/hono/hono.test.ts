@@ -2,7 +2,7 @@
 import { Hono } from "hono";
 import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Config, text } from "../client.ts";
+import { Config, text } from "../tiny.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../testing/test-store.ts";

@@ -4,7 +4,7 @@
  * A claim is attached to a short shared lease and renewed by writing it again, so it expires if its instance dies. The response is attached
  * to a long one. Shared leases save a grant and a revoke for each request. Every write is conditional, and so safe to repeat.
  */
-import type { Client } from "../client.ts";
+import type { Client } from "../tiny.ts";
 import { isReason } from "../../core/errors.ts";
 import { isTransient, jittered, withRetries } from "../../core/recipes/retry.ts";
 import { type SharedLease, withSharedLease } from "../../core/recipes/session/shared-lease.ts";

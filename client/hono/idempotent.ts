@@ -5,7 +5,7 @@
  * the claim expires.
  */
 import type { Context, MiddlewareHandler } from "hono";
-import type { Duration } from "../client.ts";
+import type { Duration } from "../tiny.ts";
 import { SERVICE_HEADER } from "../registry/service-header.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errBadField } from "../../core/errors.ts";

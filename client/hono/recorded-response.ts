@@ -1,6 +1,6 @@
 /** Copies a response while it is sent, and delays its end until the copy is saved: afterwards the function may be frozen. */
 import type { Context } from "hono";
-import type { Client } from "../client.ts";
+import type { Client } from "../tiny.ts";
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { type Bytes, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";

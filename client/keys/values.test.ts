@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { z } from "zod";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
-import { type Client, Config, Queue, Topic, bytes, json, text } from "../client.ts";
+import { type Client, Config, Queue, Topic, bytes, json, text } from "../tiny.ts";
 
 const dated = json(z.object({ at: z.date() }));
 const value = { at: new Date(0) };

@@ -1,7 +1,7 @@
 /** A call that fails leaves nothing in the store, even if its function is frozen as soon as it has the error. */
 import { expect, test } from "vitest";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
-import { type Client, Membership, PoolMember, acquireLock, enterRendezvous } from "../client.ts";
+import { type Client, Membership, PoolMember, acquireLock, enterRendezvous } from "../tiny.ts";
 
 const LATENCY_MS = 20;
 

@@ -1,5 +1,5 @@
 /** A secondary storage for Better Auth. */
-import type { Client, TxnDone, TxnFound } from "../client.ts";
+import type { Client, TxnDone, TxnFound } from "../tiny.ts";
 import { digest } from "../digest.ts";
 import { checkPrefix } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";

@@ -1,5 +1,5 @@
 /** A store for Keyv. */
-import type { Client } from "../client.ts";
+import type { Client } from "../tiny.ts";
 import { errBadValue, errUnsupported } from "../../core/errors.ts";
 import { checkPrefix } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";

@@ -1,5 +1,5 @@
 /** Lists keys without reading their values. */
-import type { Client } from "../client.ts";
+import type { Client } from "../tiny.ts";
 import { successor } from "../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { errBadField } from "../../core/errors.ts";

@@ -1,5 +1,5 @@
 /** Writes a key with a TTL from another library, which may be outside the range of a lease. */
-import type { Keys } from "../client.ts";
+import type { Keys } from "../tiny.ts";
 
 /** The longest TTL of a lease, about 285 years. */
 const TTL_MS_MAX = 9e12;

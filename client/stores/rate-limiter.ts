@@ -1,5 +1,5 @@
 /** A store for hono-rate-limiter. */
-import { type Client, Limiter, type LimiterOptions, resetLimit } from "../client.ts";
+import { type Client, Limiter, type LimiterOptions, resetLimit } from "../tiny.ts";
 import { errBadField, errUnsupported } from "../../core/errors.ts";
 import { nameFrom } from "../digest.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";

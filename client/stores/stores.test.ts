@@ -5,7 +5,7 @@ import { Keyv } from "keyv";
 import { Keyv as Keyv5 } from "keyv-5";
 import { createStorage } from "unstorage";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
-import { setLogger } from "../client.ts";
+import { setLogger } from "../tiny.ts";
 import { errPermissionDenied } from "../../core/errors.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
 import { type TestClient, TestStore } from "../../testing/test-store.ts";

@@ -1,5 +1,5 @@
 /** The entry `quorate-client/unstorage`: a driver for unstorage. */
-import { type Client, type Duration, type Keys, fromEnv } from "../client.ts";
+import { type Client, type Duration, type Keys, fromEnv } from "../tiny.ts";
 import { keepTrying } from "../../core/recipes/background-work.ts";
 import { type Names, checkPrefix, namesUnder } from "./names-under.ts";
 import { putExpiring } from "./put-expiring.ts";

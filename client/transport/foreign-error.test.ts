@@ -1,6 +1,6 @@
 /** The error for a mistyped address says what is wrong, and claims that nothing was written only if that is certain. */
 import { expect, test } from "vitest";
-import { type Fetch, acquireLock, connect, outcomeOf } from "../client.ts";
+import { type Fetch, acquireLock, connect, outcomeOf } from "../tiny.ts";
 
 const url = "http://store.test/typo";
 const NO_ROUTE = "404 page not found\n";

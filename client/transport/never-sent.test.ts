@@ -1,7 +1,7 @@
 /** Errors that sockets on one machine cannot cause. test/runtimes/gateway.test.ts has the others. */
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
-import { connect, outcomeOf } from "../client.ts";
+import { connect, outcomeOf } from "../tiny.ts";
 
 const systemError = (syscall: string, code: string): Error => Object.assign(new Error(`${syscall} ${code}`), { syscall, code });
 

@@ -1,6 +1,6 @@
 /** Frameworks replace `fetch` with one that caches. The guide for Next.js tests the same with a real build. */
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { type Fetch, connect } from "../client.ts";
+import { type Fetch, connect } from "../tiny.ts";
 import { edgeReplica } from "../edge.ts";
 import { platform } from "../host.ts";
 import { revokeToken } from "../tokens/tokens.ts";

@@ -1,6 +1,6 @@
 /** The jobs of an app, one row each, and the page of a single job. */
 import { useState } from "preact/hooks";
-import type { Subscription, TargetAttempt } from "../../client/client.ts";
+import type { Subscription, TargetAttempt } from "../../client/tiny.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { Excerpt } from "../parts/excerpt.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";

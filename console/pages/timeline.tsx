@@ -1,7 +1,7 @@
 /** Cluster events, newest first: leaders, members, locks, configuration, rollouts, queues, services and alarms. */
 import { useState } from "preact/hooks";
 import type { ItemOf, ReplyOf } from "../../core/api/v1/reply-types.ts";
-import { isQuorateError } from "../../client/client.ts";
+import { isQuorateError } from "../../client/tiny.ts";
 import { type ApiCall, send } from "../api.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";

@@ -12,7 +12,7 @@ export const ENTRIES: readonly Entry[] = [
   { name: "quorate-client", source: "client/all.ts", summary: "The client, jobs, and adapters for other libraries." },
   {
     name: "quorate-client/tiny",
-    source: "client/client.ts",
+    source: "client/tiny.ts",
     summary: "For small bundles: each recipe is a function that takes the client.",
   },
   { name: "quorate-client/hono", source: "client/hono/hono.ts", summary: "Middleware for Hono." },

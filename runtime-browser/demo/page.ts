@@ -1,5 +1,5 @@
 /** The demo page: edits and watches keys in the browser's store, with the same client as for a server. */
-import { type Client, type Entry, connect } from "../../client/client.ts";
+import { type Client, type Entry, connect } from "../../client/tiny.ts";
 import { openStore } from "../store.ts";
 
 const store = openStore();

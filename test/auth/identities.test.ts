@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { WebSocket } from "ws";
 import { grpcMessage } from "../../core/api/v3/codec/grpc-message.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/tiny.ts";
 import { readSettings } from "../../runtime-node/config/config.ts";
 import { createLogger } from "../../runtime-node/observability/logger.ts";
 import { type RunningServer, startServer } from "../../runtime-node/server.ts";

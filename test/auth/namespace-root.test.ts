@@ -1,6 +1,6 @@
 /** The default store's root in a namespace that has no authentication of its own, and what `/v1/incident` tells whom. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/tiny.ts";
 import type { Incident } from "../../diagnosis/incident.ts";
 import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from "../../core/api/v3/codec/auth-messages.ts";
 import { RANGE_REQUEST, RANGE_RESPONSE } from "../../core/api/v3/codec/messages.ts";

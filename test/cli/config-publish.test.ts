@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test, vi } from "vitest";
 import * as z from "zod";
 import { type FullClient, connect } from "../../client/all.ts";
 import { publishConfig } from "../../client/config/config-operations.ts";
-import { readConfig } from "../../client/client.ts";
+import { readConfig } from "../../client/tiny.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { changesTo } from "../../runtime-node/cli/commands/recipes/config-difference.ts";
 import { readConfigValues } from "../../runtime-node/cli/import/config-values.ts";

@@ -3,7 +3,7 @@
  * has acknowledged is at the destination, and nothing else.
  */
 import { afterAll, describe, expect, test } from "vitest";
-import { type Client, bytes, connect, isUnknown } from "../../client/client.ts";
+import { type Client, bytes, connect, isUnknown } from "../../client/tiny.ts";
 import { etcdWire } from "../../client/etcd.ts";
 import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { ZERO } from "../../core/bytes/bytes.ts";

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/tiny.ts";
 import type { Hold } from "../../core/recipes/session/hold.ts";
 import { keepRunning } from "../../runtime-node/cli/run/keep-running.ts";
 import { LatestSettings } from "../../runtime-node/cli/run/latest-settings.ts";

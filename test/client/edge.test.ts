@@ -4,7 +4,7 @@
  */
 import { join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
-import { type GetOptions, closeBarrier, connect, openBarrier, waitAtBarrier } from "../../client/client.ts";
+import { type GetOptions, closeBarrier, connect, openBarrier, waitAtBarrier } from "../../client/tiny.ts";
 import { type EdgeHandler, edgeReplica } from "../../client/edge.ts";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";

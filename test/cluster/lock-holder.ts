@@ -8,7 +8,7 @@
  * Usage: node test/cluster/lock-holder.ts <comma-separated endpoints> <name> <ttl>
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { acquireLock, connect, isQuorateError } from "../../client/client.ts";
+import { acquireLock, connect, isQuorateError } from "../../client/tiny.ts";
 
 const [endpoints = "", name = "", ttl = ""] = process.argv.slice(2);
 const q = connect({ endpoints: endpoints.split(",") });

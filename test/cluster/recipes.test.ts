@@ -1,6 +1,6 @@
 /** Locks on three real members, held by real processes that are killed and paused, while leaders are killed too. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { acquireLock, connect, lockState } from "../../client/client.ts";
+import { acquireLock, connect, lockState } from "../../client/tiny.ts";
 import { Program } from "../clients/program.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { Cluster } from "../helpers/start-cluster.ts";

@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../client/all.ts";
-import { setTarget } from "../../client/client.ts";
+import { setTarget } from "../../client/tiny.ts";
 import { chromiumProgram, startChromium } from "../helpers/chromium.ts";
 import { startQuorate } from "../helpers/start-quorate.ts";
 import { untilTrue } from "../helpers/until-ready.ts";

@@ -1,6 +1,6 @@
 /** On the pages of recipes, an action does what its dialog has shown, and a list or text that is cut leads to the rest. */
 import { describe, expect, test } from "vitest";
-import { setTarget } from "../../client/client.ts";
+import { setTarget } from "../../client/tiny.ts";
 import { chromiumProgram } from "../helpers/chromium.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { ShopLab } from "./shop-lab.ts";

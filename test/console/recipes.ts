@@ -1,7 +1,7 @@
 /** The pages for recipes: services, queues, configuration and locks of all kinds. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { Session, connect } from "../../client/all.ts";
-import { acknowledgeConfig } from "../../client/client.ts";
+import { acknowledgeConfig } from "../../client/tiny.ts";
 import type { ConsoleLab } from "./lab.ts";
 
 export function recipesSuite(lab: () => ConsoleLab): void {

@@ -1,6 +1,6 @@
 /** Sample data for screenshots: services, contended locks, a queue with dead letters, and a rollout in progress. */
 import { Session, connect } from "../../client/all.ts";
-import { acknowledgeConfig } from "../../client/client.ts";
+import { acknowledgeConfig } from "../../client/tiny.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 import { NAMES } from "./incident.ts";
 import type { ConsoleLab } from "./lab.ts";

@@ -1,6 +1,6 @@
 /** Measures how long programs take to follow the registry. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/tiny.ts";
 import { watchServices } from "../../core/recipes/registry/services.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 import { type Follower, followers } from "./followers.ts";

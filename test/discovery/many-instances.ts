@@ -1,6 +1,6 @@
 /** What 1,000 instances of 100 services cost the store, while programs ask for all of them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, registerService } from "../../client/client.ts";
+import { connect, registerService } from "../../client/tiny.ts";
 import type { ServiceInfo } from "../../core/recipes/registry/services.ts";
 import type { ServerProcess } from "../helpers/start-server.ts";
 

@@ -37,7 +37,7 @@ test("it has every entry point of quorate-client except its second name, and a h
   const pages = pagesIn(REFERENCE);
   const entries = entriesOf(join(PROJECT_ROOT, "client"));
   expect(entries.filter((entry) => !pages["sdk.md"]!.includes(`| \`quorate-client${entry.slice(1)}\` |`))).toEqual(["./all"]);
-  const names = Object.keys({ ...(await import("../../client/all.ts")), ...(await import("../../client/client.ts")) });
+  const names = Object.keys({ ...(await import("../../client/all.ts")), ...(await import("../../client/tiny.ts")) });
   expect(names.length).toBeGreaterThan(100);
   expect(names.filter((name) => placesOf(name) !== 1)).toEqual([]);
 });

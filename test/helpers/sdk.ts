@@ -1,6 +1,6 @@
 /** For tests that call many recipes as functions: both entries of the client, and the functions of the recipes that neither exports. */
 export * from "../../client/all.ts";
-export * from "../../client/client.ts";
+export * from "../../client/tiny.ts";
 export { connect, connectShards, fromEnv } from "../../client/all.ts";
 export { publishConfig } from "../../client/config/config-operations.ts";
 export { reserve } from "../../client/counters/counter.ts";

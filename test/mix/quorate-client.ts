@@ -1,7 +1,7 @@
 /** The client of this project, with its recipes. Arguments: endpoint, name, seconds, and optionally user:password. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "../../client/all.ts";
-import { text } from "../../client/client.ts";
+import { text } from "../../client/tiny.ts";
 import { equal, parameters, rounds } from "./program.ts";
 
 const { url, name, login } = parameters();

@@ -8,7 +8,7 @@ import { type Socket, createServer } from "node:net";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/tiny.ts";
 import { relay } from "../../runtime-node/relay/relay.ts";
 import { base64, callV3 } from "../cluster/http.ts";
 import { freePort } from "../helpers/free-port.ts";

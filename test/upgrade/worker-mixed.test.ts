@@ -4,7 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { attenuate, revokeToken } from "../../client/client.ts";
+import { attenuate, revokeToken } from "../../client/tiny.ts";
 import { NEEDS_HISTORY, NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { WORKER_VARS, startClosedWorker } from "../helpers/start-deployed.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";

@@ -11,7 +11,7 @@ import {
   setRetention,
   setSemaphoreLimit,
   takeFromLimit,
-} from "../../client/client.ts";
+} from "../../client/tiny.ts";
 import { limitRule } from "../../core/recipes/counters/limit.ts";
 import { moveCursor, readCursor, readRetention } from "../../core/recipes/queues/topic.ts";
 import { readEvents } from "../../client/queues/topic-operations.ts";

@@ -1,6 +1,6 @@
 /** The timeline: each test causes an event, and reads it back. */
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { acknowledgeConfig } from "../../client/client.ts";
+import { acknowledgeConfig } from "../../client/tiny.ts";
 import { connect } from "../../client/all.ts";
 import { addUsers, call, tokenOf } from "../auth/users.ts";
 import { runCommand } from "../helpers/run-command.ts";

@@ -1,7 +1,7 @@
 /** An invalid variable gives a final error that names it, on every way to the store. */
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import * as current from "../../client/client.ts";
+import * as current from "../../client/tiny.ts";
 import { fetchStore, QuorateNamespace, type StoreBindings } from "../../runtime-worker/package.ts";
 import { NEWEST_RELEASE, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { startQuorateWorker, workerd } from "../helpers/start-quorate-worker.ts";

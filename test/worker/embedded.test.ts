@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { ObjectBinding } from "../../client/transport/binding.ts";
-import { connect } from "../../client/client.ts";
+import { connect } from "../../client/tiny.ts";
 import { FIRST_RELEASE, NEEDS_HISTORY, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import type { Miniflare } from "miniflare";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import WebSocket from "ws";
-import { Queue, connect, text } from "../../client/client.ts";
+import { Queue, connect, text } from "../../client/tiny.ts";
 import { startMiniflare } from "../helpers/start-miniflare.ts";
 import { workerd } from "../helpers/start-quorate-worker.ts";
 import { untilTrue } from "../helpers/until-ready.ts";

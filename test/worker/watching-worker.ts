@@ -1,5 +1,5 @@
 /** The Worker, which also watches through its binding: `/first-change/NAMESPACE` responds with the first change of the key `flag`. */
-import { fromEnv } from "../../client/client.ts";
+import { fromEnv } from "../../client/tiny.ts";
 import worker from "../../runtime-worker/worker.ts";
 
 export { QuorateDirectory, QuorateNamespace } from "../../runtime-worker/worker.ts";

@@ -1,6 +1,6 @@
 /** The diff between two states of the store, with authors and undo. */
 import { useState } from "preact/hooks";
-import { isQuorateError } from "../../../client/client.ts";
+import { isQuorateError } from "../../../client/tiny.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";

@@ -1,7 +1,7 @@
 /** Keys at an earlier revision: folders, and the page of one key with the authors of its changes. */
 import { useState } from "preact/hooks";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { isQuorateError } from "../../../client/client.ts";
+import { isQuorateError } from "../../../client/tiny.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { v3Read, send } from "../../api.ts";
 import { type RangeMessage, base64Of, bytesOf, keyAt, keySegment, shown } from "../../key-value.ts";

@@ -1,5 +1,5 @@
 /** The console of an app starts on its jobs instead of the overview, unless that would hide a problem. */
-import type { TargetState } from "../../../client/client.ts";
+import type { TargetState } from "../../../client/tiny.ts";
 import type { Incident } from "../../../diagnosis/incident.ts";
 import { NAMESPACE } from "../../base.ts";
 import { currentRoute, redirectTo } from "../../router.tsx";

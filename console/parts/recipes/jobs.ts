@@ -1,5 +1,5 @@
 /** Reads jobs. The store has no record of a job: it is a queue with a push target, and a schedule or subscription of the same name. */
-import type { Subscription, TargetAttempt, TargetState } from "../../../client/client.ts";
+import type { Subscription, TargetAttempt, TargetState } from "../../../client/tiny.ts";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { send } from "../../api.ts";

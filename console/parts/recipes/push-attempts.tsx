@@ -1,5 +1,5 @@
 /** The recent attempts of a push target. The server includes the text of a response only for those who manage the queue. */
-import type { TargetAttempt } from "../../../client/client.ts";
+import type { TargetAttempt } from "../../../client/tiny.ts";
 import { Excerpt } from "../excerpt.tsx";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";

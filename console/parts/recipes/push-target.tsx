@@ -1,5 +1,5 @@
 /** The push target of a queue: where its messages go, whether that works, and the buttons to pause and resume. It never reads the secret. */
-import type { TargetState } from "../../../client/client.ts";
+import type { TargetState } from "../../../client/tiny.ts";
 import { send } from "../../api.ts";
 import { Action, Confirm, unlessChanged } from "../action.tsx";
 import { Name, inText } from "../name.tsx";

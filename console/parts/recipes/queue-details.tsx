@@ -1,7 +1,7 @@
 /** The page of a queue or a job: its failures first, then its push target and its other messages. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import type { TargetAttempt, TargetState } from "../../../client/client.ts";
+import type { TargetAttempt, TargetState } from "../../../client/tiny.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { STATE, queueKey } from "../../../core/recipes/queues/queue-keys.ts";
 import { send } from "../../api.ts";

@@ -1,6 +1,6 @@
 /** A request that fails after one of its writes never reports that nothing was changed. */
 import { expect, test, vi } from "vitest";
-import { Queue, text } from "../../../client/client.ts";
+import { Queue, text } from "../../../client/tiny.ts";
 import { V1Cluster } from "../../../test/helpers/v1-cluster.ts";
 import { errPermissionDenied } from "../../errors.ts";
 

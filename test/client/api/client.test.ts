@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { connect } from "../../../client/all.ts";
-import { type Client, fromEnv, isUnknown, json, outcomeOf, text } from "../../../client/client.ts";
+import { type Client, fromEnv, isUnknown, json, outcomeOf, text } from "../../../client/tiny.ts";
 import { openStore } from "../../../client/connect.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import type { WatchStep } from "../../../client/keys/keys.ts";

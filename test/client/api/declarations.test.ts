@@ -1,6 +1,6 @@
 /** Declarations as a JavaScript program writes them, without a compiler that checks their fields. */
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { putSchedule, setConfigSchema } from "../../../client/client.ts";
+import { putSchedule, setConfigSchema } from "../../../client/tiny.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

@@ -3,7 +3,7 @@ import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import * as z from "zod";
 import { Config, type FullClient, connect, text } from "../../../client/all.ts";
-import { Client } from "../../../client/client.ts";
+import { Client } from "../../../client/tiny.ts";
 import type { Platform } from "../../../client/host.ts";
 import { serviceFetch } from "../../../client/registry/service-fetch.ts";
 import type { HttpStore } from "../../../client/transport/http-store.ts";

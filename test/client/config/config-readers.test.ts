@@ -3,7 +3,7 @@ import { Hono } from "hono";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, bytes, connect, json, text } from "../../../client/all.ts";
-import { readConfig } from "../../../client/client.ts";
+import { readConfig } from "../../../client/tiny.ts";
 import { jsonOf } from "../../../console/parts/recipes/yaml-conversion.ts";
 import { allOf, valuesIn } from "../../../console/parts/recipes/config-values.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";

@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, json } from "../../../client/all.ts";
-import { setConfigSchema } from "../../../client/client.ts";
+import { setConfigSchema } from "../../../client/tiny.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

@@ -1,7 +1,7 @@
 /** The sentences of docs/recipes/counters.md, through the public client. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type FullClient, outcomeOf } from "../../../client/all.ts";
-import { readCounter } from "../../../client/client.ts";
+import { readCounter } from "../../../client/tiny.ts";
 import { reserve } from "../../../client/counters/counter.ts";
 import type { TestNetwork, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";

@@ -1,7 +1,7 @@
 /** The exports of the client package that need no row. One that waits, watches or renews belongs in table.ts instead. */
 import { readFileSync } from "node:fs";
 import * as all from "../../../client/all.ts";
-import * as tiny from "../../../client/client.ts";
+import * as tiny from "../../../client/tiny.ts";
 import * as hono from "../../../client/hono/hono.ts";
 import * as unstorage from "../../../client/stores/unstorage.ts";
 

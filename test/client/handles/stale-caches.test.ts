@@ -1,6 +1,6 @@
 /** Every local copy says `stale` while it does not follow the store, and recovers by itself. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type Client, Membership, NearCache, NearConfig, Pool, type StaleOptions, connect, json, text } from "../../../client/client.ts";
+import { type Client, Membership, NearCache, NearConfig, Pool, type StaleOptions, connect, json, text } from "../../../client/tiny.ts";
 import type { FullClient } from "../../../client/all.ts";
 import { edgeReplica } from "../../../client/edge.ts";
 import type { TestNetwork } from "../../../testing/test-network.ts";

@@ -4,7 +4,7 @@ import { STARTED_AT } from "../../../testing/memory-member.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { type FullClient, presign, readToken } from "../../../client/all.ts";
 import { extendMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
-import { putSchedule, rejectMessage } from "../../../client/client.ts";
+import { putSchedule, rejectMessage } from "../../../client/tiny.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
 const HOUR = 3_600_000;

@@ -1,7 +1,7 @@
 /** The near cache with a real server, and its storage in IndexedDB. */
 import "fake-indexeddb/auto";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { type CacheStorage, NearCache, type SavedCache, connect, json, text } from "../../../client/client.ts";
+import { type CacheStorage, NearCache, type SavedCache, connect, json, text } from "../../../client/tiny.ts";
 import { idbCache } from "../../../client/idb-cache.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { CutProxy } from "../../helpers/cut-proxy.ts";

@@ -1,5 +1,5 @@
 /** A Worker that keeps local copies from request to request, for `near-worker.test.ts`. */
-import { type Client, NearCache, NearConfig, fromEnv } from "../../../client/client.ts";
+import { type Client, NearCache, NearConfig, fromEnv } from "../../../client/tiny.ts";
 
 interface Env {
   readonly QUORATE_URL: string;

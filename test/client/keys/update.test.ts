@@ -1,7 +1,7 @@
 /** `update` under contention, and with schemas that transform values. */
 import { expect, test } from "vitest";
 import * as z from "zod";
-import { json } from "../../../client/client.ts";
+import { json } from "../../../client/tiny.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 import { V1Cluster } from "../../helpers/v1-cluster.ts";
 

@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { describe, expect, expectTypeOf, test } from "vitest";
 import * as z from "zod";
 import { type FullClient, type LockOptions, isUnknown, json } from "../../../client/all.ts";
-import { acquireLock, withLock } from "../../../client/client.ts";
+import { acquireLock, withLock } from "../../../client/tiny.ts";
 import { ZERO, ascii } from "../../../core/bytes/bytes.ts";
 import { SECRETS } from "../../../core/recipes/push/target-keys.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";

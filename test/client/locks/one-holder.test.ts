@@ -1,7 +1,7 @@
 /** Holds stay exclusive, and their holders informed, under partitions, duplicate requests and changed limits. All times are virtual. */
 import { describe, expect, test } from "vitest";
 import type { Fetch, FullClient, Hold } from "../../../client/all.ts";
-import { semaphoreState, setSemaphoreLimit } from "../../../client/client.ts";
+import { semaphoreState, setSemaphoreLimit } from "../../../client/tiny.ts";
 import { threeMembers, urlOf } from "../three-members.ts";
 
 type Lab = Awaited<ReturnType<typeof threeMembers>>;

@@ -1,7 +1,7 @@
 /** Each operation takes one request, even through a follower, for a user restricted to the keys of one name, and if it is refused. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Fetch, type FullClient, connect } from "../../../client/all.ts";
-import { breakLock, releaseLock } from "../../../client/client.ts";
+import { breakLock, releaseLock } from "../../../client/tiny.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import { addUsers, call, tokenOf } from "../../auth/users.ts";
 import { Cluster } from "../../helpers/start-cluster.ts";

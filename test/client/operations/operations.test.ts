@@ -13,7 +13,7 @@ import {
   rwState,
   text,
   transferElection,
-} from "../../../client/client.ts";
+} from "../../../client/tiny.ts";
 import { configRollout } from "../../../core/recipes/config/rollout.ts";
 import { extendMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
 import { type Fault, type TestStore } from "../../../testing/test-store.ts";

@@ -1,5 +1,5 @@
 /** Counts the requests of each operation of the JavaScript client, with the real client and an in-memory store (quorate/testing). */
-import { acknowledgeConfig, breakLock, queueForElection, text, transferElection } from "../../../client/client.ts";
+import { acknowledgeConfig, breakLock, queueForElection, text, transferElection } from "../../../client/tiny.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 
 /** Counts the requests of an operation. */

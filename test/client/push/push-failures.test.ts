@@ -1,6 +1,6 @@
 /** Push targets with default settings and receivers that fail, in virtual time. */
 import { expect, onTestFinished, test } from "vitest";
-import type { Target } from "../../../client/client.ts";
+import type { Target } from "../../../client/tiny.ts";
 import { acknowledge } from "../../../core/recipes/queues/queue-flight.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 

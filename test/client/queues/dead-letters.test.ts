@@ -1,7 +1,7 @@
 /** Dead letters and delayed messages as an app manages them, on a store with virtual time. */
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { FullClient } from "../../../client/all.ts";
-import { json, setSubscription } from "../../../client/client.ts";
+import { json, setSubscription } from "../../../client/tiny.ts";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 

@@ -1,6 +1,6 @@
 /** Pages of a topic report deleted events, over HTTP and in the client. */
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { bytes, publish, setRetention, text } from "../../../client/client.ts";
+import { bytes, publish, setRetention, text } from "../../../client/tiny.ts";
 import { readEvents } from "../../../client/queues/topic-operations.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";

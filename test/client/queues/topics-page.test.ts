@@ -1,7 +1,7 @@
 /** The options, guarantees and failures of docs/recipes/topics.md. */
 import { expect } from "vitest";
 import { type FullClient, type TopicMessage, json } from "../../../client/all.ts";
-import { deleteCursor } from "../../../client/client.ts";
+import { deleteCursor } from "../../../client/tiny.ts";
 import { moveCursor, readCursor, readRetention } from "../../../core/recipes/queues/topic.ts";
 import { restoreTest, sentenceTests } from "./sentence-tests.ts";
 

@@ -2,7 +2,7 @@
 import { beforeEach, expect, test } from "vitest";
 import { connect } from "../../../client/all.ts";
 import { readPool } from "../../../core/recipes/registry/pools.ts";
-import { watchServices } from "../../../client/client.ts";
+import { watchServices } from "../../../client/tiny.ts";
 import { type RegistryLab, startRegistryLab } from "../../helpers/registry-lab.ts";
 
 let store: RegistryLab["store"];

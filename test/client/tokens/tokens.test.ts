@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { Queue, attenuate, connect, presign, readToken, revokeToken, text } from "../../../client/client.ts";
+import { Queue, attenuate, connect, presign, readToken, revokeToken, text } from "../../../client/tiny.ts";
 import { startQuorate } from "../../helpers/start-quorate.ts";
 import { startQuorateWorker, workerd } from "../../helpers/start-quorate-worker.ts";
 import type { ServerProcess } from "../../helpers/start-server.ts";

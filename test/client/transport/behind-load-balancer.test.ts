@@ -1,6 +1,6 @@
 /** One address stands for three members. All times are virtual. */
 import { describe, expect, test } from "vitest";
-import { outcomeOf } from "../../../client/client.ts";
+import { outcomeOf } from "../../../client/tiny.ts";
 import type { Fetch } from "../../../client/transport/http-store.ts";
 import { IDS, type Id } from "../../helpers/lab-cluster.ts";
 import { threeMembers, urlOf } from "../three-members.ts";

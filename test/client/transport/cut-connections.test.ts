@@ -1,7 +1,7 @@
 /** The client while members are killed and connections are cut, over real sockets. */
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { connect } from "../../../client/all.ts";
-import { isUnknown } from "../../../client/client.ts";
+import { isUnknown } from "../../../client/tiny.ts";
 import type { Keys } from "../../../client/keys/keys.ts";
 import { CutProxy } from "../../helpers/cut-proxy.ts";
 import { NAMESPACE } from "../../helpers/deployment.ts";

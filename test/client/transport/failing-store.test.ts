@@ -4,7 +4,7 @@
 import { describe, expect, test } from "vitest";
 import type { TestStore } from "../../../testing/test-store.ts";
 import { type FullClient, type Hold, type QueueMessage, Session, isUnavailable } from "../../../client/all.ts";
-import { breakLock, putSchedule, queueForLock, releaseLock, resumeLock, setLimit, withLock } from "../../../client/client.ts";
+import { breakLock, putSchedule, queueForLock, releaseLock, resumeLock, setLimit, withLock } from "../../../client/tiny.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
 
 /** Created while the store works, for the calls that depend on it. */

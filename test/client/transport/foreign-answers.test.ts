@@ -62,7 +62,7 @@ import {
   tryLock,
   tryPermits,
   waitAtBarrier,
-} from "../../../client/client.ts";
+} from "../../../client/tiny.ts";
 import { extendMessage, takeMessages } from "../../../client/queues/queue-operations.ts";
 import { publishConfig } from "../../../client/config/config-operations.ts";
 import { etcdWire } from "../../../client/etcd.ts";

@@ -1,7 +1,7 @@
 /** One member of three that stops serving costs a client a short delay. All times are virtual. */
 import { describe, expect, test } from "vitest";
 import { takeUntil } from "../../../client/queues/queue-operations.ts";
-import { outcomeOf } from "../../../client/client.ts";
+import { outcomeOf } from "../../../client/tiny.ts";
 import { IDS } from "../../helpers/lab-cluster.ts";
 import { threeMembers } from "../three-members.ts";
 

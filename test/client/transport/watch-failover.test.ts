@@ -1,6 +1,6 @@
 /** Streams, long polls and the client's watches on three members, one of which is partitioned from its peers or silent. */
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { NearCache, connect, text } from "../../../client/client.ts";
+import { NearCache, connect, text } from "../../../client/tiny.ts";
 import { createApp } from "../../../core/api/app/create-app.ts";
 import { type V1Sockets, v1Routes, v1Sockets } from "../../../core/api/v1/routes.ts";
 import { EMPTY, ascii } from "../../../core/bytes/bytes.ts";

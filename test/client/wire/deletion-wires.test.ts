@@ -1,7 +1,7 @@
 /** Deletions, and the state of a rate limit, over each wire protocol. test/v1/recipe-deletions.test.ts has their semantics. */
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { connect } from "../../../client/all.ts";
-import { deleteQueue, setLimit, setSemaphoreLimit } from "../../../client/client.ts";
+import { deleteQueue, setLimit, setSemaphoreLimit } from "../../../client/tiny.ts";
 import { etcdWire } from "../../../client/etcd.ts";
 import { type DeployedServer, startDeployed } from "../../helpers/start-deployed.ts";
 

@@ -1,6 +1,6 @@
 /** When a request ends, a Worker drops its timers and fetches. Objects that outlive the request must still serve other requests. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { type Client, Limiter, NearCache, Sequence, connect, setCounter } from "../../../client/client.ts";
+import { type Client, Limiter, NearCache, Sequence, connect, setCounter } from "../../../client/tiny.ts";
 import { edgeReplica } from "../../../client/edge.ts";
 import { TestStore } from "../../../testing/test-store.ts";
 

@@ -1,7 +1,7 @@
 /** The client in a Worker: bundled, run by workerd, with a real server. */
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { connect } from "../../../client/client.ts";
+import { connect } from "../../../client/tiny.ts";
 import { workerdBinary } from "../../../runtime-worker/local/workerd.ts";
 import { type DeployedServer, startDeployed } from "../../helpers/start-deployed.ts";
 import { type WorkerProcess, startWorker } from "../../helpers/start-worker.ts";

@@ -4,7 +4,7 @@
  */
 import { Hono } from "hono";
 import { proxy } from "hono/proxy";
-import { connect, serviceFetch } from "../../../client/client.ts";
+import { connect, serviceFetch } from "../../../client/tiny.ts";
 import { send } from "./senders.ts";
 
 export default new Hono<{ Bindings: { STORE: string } }>().all("*", async (c) => {

@@ -1,6 +1,6 @@
 /** Calls a service with a clock that only the test advances, so that no latency depends on the machine's speed. */
 import { Hono } from "hono";
-import { connect, serviceFetch } from "../../../client/client.ts";
+import { connect, serviceFetch } from "../../../client/tiny.ts";
 import { type Platform, platform } from "../../../client/host.ts";
 
 export interface ClockedCall {

@@ -1,5 +1,5 @@
 /** Sends one write with a part of Quorate, and returns its outcome: `done`, `failed` or `unknown`. */
-import { type Fetch, connect, outcomeOf, serviceFetch } from "../../../client/client.ts";
+import { type Fetch, connect, outcomeOf, serviceFetch } from "../../../client/tiny.ts";
 import { openStore } from "../../../client/connect.ts";
 import { edgeReplica } from "../../../client/edge.ts";
 import { relay } from "../../../runtime-node/relay/relay.ts";

@@ -1,7 +1,7 @@
 /** A call that has failed neither holds nor waits for anything, and takes nothing from other calls. */
 import { describe, expect, test } from "vitest";
 import { type AcquireOptions, type FullClient, Session } from "../../../client/all.ts";
-import { acquireLock, queueForElection } from "../../../client/client.ts";
+import { acquireLock, queueForElection } from "../../../client/tiny.ts";
 import * as recipes from "../../../client/operations/recipes-here.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";

@@ -1,5 +1,5 @@
 /** The environment of one run: three Raft members behind v1, their faults, and the concurrent tasks of a workload. */
-import { type Outcome, type QuorateError, outcomeOf } from "../../../client/client.ts";
+import { type Outcome, type QuorateError, outcomeOf } from "../../../client/tiny.ts";
 import type { Handler } from "../../../testing/test-network.ts";
 import type { VirtualTime } from "../../../testing/virtual-time.ts";
 import { SeededRandom } from "../../helpers/seeded-random.ts";

@@ -4,7 +4,7 @@
  * It behaves like TCP: data to and from a black-holed member or a frozen process is delayed until that ends, and neither side gets an error.
  * The same goes for closing a connection. A proxy on the path sometimes delivers a write twice.
  */
-import type { Fetch } from "../../../client/client.ts";
+import type { Fetch } from "../../../client/tiny.ts";
 import { unlessAborted } from "../../../core/recipes/scope.ts";
 import { whenAborted } from "../../../core/recipes/when-aborted.ts";
 import { STARTED_AT } from "../../../testing/memory-member.ts";

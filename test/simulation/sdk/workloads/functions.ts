@@ -2,7 +2,7 @@
 import { type Context, Hono } from "hono";
 import { HTTPException } from "hono/http-exception";
 import { stream } from "hono/streaming";
-import { type Hold, isQuorateError } from "../../../../client/client.ts";
+import { type Hold, isQuorateError } from "../../../../client/tiny.ts";
 import { exclusive, idempotent } from "../../../../client/hono/hono.ts";
 import { type Belief, checkBeliefs } from "../../recipes/invariants.ts";
 import { ClientProcess } from "../client-process.ts";

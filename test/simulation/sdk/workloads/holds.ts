@@ -1,5 +1,5 @@
 /** Clients that compete for a lock, a leadership, a read-write lock and a semaphore, with the default TTL. */
-import { type Hold, resumePermits, setSemaphoreLimit } from "../../../../client/client.ts";
+import { type Hold, resumePermits, setSemaphoreLimit } from "../../../../client/tiny.ts";
 import { type Belief, checkBeliefs, checkLine, checkReadersAndWriters, checkSemaphore } from "../../recipes/invariants.ts";
 import { FAILOVER_MS } from "../checks.ts";
 import { ClientProcess } from "../client-process.ts";

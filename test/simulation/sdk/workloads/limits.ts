@@ -1,5 +1,5 @@
 /** Clients that take from rate limits: together from one subject, alone from their own, and in bursts. */
-import { setLimit, takeFromLimit } from "../../../../client/client.ts";
+import { setLimit, takeFromLimit } from "../../../../client/tiny.ts";
 import { ClientProcess } from "../client-process.ts";
 import type { Lab } from "../lab.ts";
 

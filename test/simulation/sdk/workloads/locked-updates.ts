@@ -1,5 +1,5 @@
 /** Clients that increase a number under a lock: they read it with the grant, and release the lock with the commit. */
-import type { Outcome, TxnDone } from "../../../../client/client.ts";
+import type { Outcome, TxnDone } from "../../../../client/tiny.ts";
 import { ClientProcess } from "../client-process.ts";
 import { type Lab, describe } from "../lab.ts";
 

@@ -1,5 +1,5 @@
 /** A queue that is pushed to an unreliable function, which acknowledges with its writes; and a subscription that feeds another queue. */
-import { type SubscriptionEvent, text, verifyDelivery } from "../../../../client/client.ts";
+import { type SubscriptionEvent, text, verifyDelivery } from "../../../../client/tiny.ts";
 import { ClientProcess } from "../client-process.ts";
 import type { Lab } from "../lab.ts";
 import { FUNCTION_URL } from "../members.ts";

@@ -1,5 +1,5 @@
 /** Producers, and consumers that acknowledge, return, extend and abandon messages. */
-import { type Outcome, type QueueMessage, acknowledge } from "../../../../client/client.ts";
+import { type Outcome, type QueueMessage, acknowledge } from "../../../../client/tiny.ts";
 import { checkOrder, checkPlaces } from "../../recipes/queue-schedule.ts";
 import { FAILOVER_MS } from "../checks.ts";
 import { ClientProcess } from "../client-process.ts";

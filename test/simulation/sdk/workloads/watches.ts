@@ -1,5 +1,5 @@
 /** Readers that follow keys, configuration and a topic while a writer changes them. */
-import { NearCache, type WatchStep, json, setRetention } from "../../../../client/client.ts";
+import { NearCache, type WatchStep, json, setRetention } from "../../../../client/tiny.ts";
 import { readEvents } from "../../../../client/queues/topic-operations.ts";
 import { FAILOVER_MS } from "../checks.ts";
 import { ClientProcess } from "../client-process.ts";

@@ -1,6 +1,6 @@
 /** Free groups are served behind any backlog of busy ones, at a cost that does not depend on it. */
 import { expect, test, vi } from "vitest";
-import { Queue, text } from "../../../../../client/client.ts";
+import { Queue, text } from "../../../../../client/tiny.ts";
 import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
 import { takeMessages } from "../../../../recipes/queues/queue-take.ts";
 import type { TxnRequest } from "../../../../store/command.ts";

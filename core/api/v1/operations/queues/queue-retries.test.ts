@@ -1,6 +1,6 @@
 /** Retries of messages, and repeated requests of consumers. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Queue, text } from "../../../../../client/client.ts";
+import { Queue, text } from "../../../../../client/tiny.ts";
 import { messagesInFlight } from "../../../../recipes/queues/queue-state.ts";
 import { takeMessages } from "../../../../../client/queues/queue-operations.ts";
 import { startTestStore } from "../../../../../test/helpers/deployed-test-store.ts";
