@@ -22,7 +22,7 @@ const framed = (compressed: Buffer): Bytes => grpcMessage(compressed.toString("l
 
 /** Compresses the replies of a server. */
 export class Compressor {
-  /** One job at a time, because the same small thread pool writes the log. */
+  /** One message at a time, because the same small thread pool writes the log. */
   readonly #thread: Semaphore;
   readonly #pending: MemoryBudget;
 

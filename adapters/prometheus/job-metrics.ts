@@ -1,4 +1,4 @@
-/** The number of background jobs that have stopped or keep failing, and of dead letters. */
+/** The number of jobs that have stopped or keep failing, and of dead letters. */
 import type { DeadLetters } from "../../core/health/failure-scans.ts";
 import type { FoundProblem } from "../../core/health/find-problems.ts";
 import type { JobKind } from "../../core/leader/runner-problems.ts";

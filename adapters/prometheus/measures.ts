@@ -28,7 +28,7 @@ export class Measures {
   restoring = 0;
   /** Seconds per sync of a snapshot's file. */
   readonly snapshotSync = new Histogram(doubling(0.001, 14));
-  /** How often background jobs lacked permissions, by kind of job. */
+  /** How often jobs lacked permissions, by kind of job. */
   readonly jobsRefused: Record<"schedule" | "check" | "target", number> = { schedule: 0, check: 0, target: 0 };
 }
 

@@ -4,7 +4,7 @@ import type { SubscriptionStats } from "../../core/leader/subscription-runner.ts
 import type { Page } from "./page.ts";
 import { runningTotal } from "./running-total.ts";
 
-/** What the jobs of one store have done on this member. */
+/** What the runners of one store have done on this member. */
 export interface StorePushStats {
   readonly push: PushStats;
   readonly subscriptions: SubscriptionStats;

@@ -89,7 +89,7 @@ export class DemandReview {
 
 const newReviewSlot = (): { review?: DemandReview } => ({});
 
-/** The reviews of a store, which its requests and its jobs share. */
+/** The reviews of a store, which its requests and its timer share. */
 export function demandReviewOf(services: HealthServices): DemandReview {
   return (services.member.store.locals.get(newReviewSlot).review ??= new DemandReview(services));
 }

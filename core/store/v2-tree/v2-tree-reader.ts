@@ -16,7 +16,7 @@ import { assert } from "../../invariant.ts";
 import type { KeyRange } from "../command.ts";
 import { costOfBytes } from "../mvcc/read-budget.ts";
 import type { RevisionRecord } from "../version-store-port.ts";
-import { Backlog, type DispatchSteps, type JobOptions } from "../watch/backlog.ts";
+import { Backlog, type DispatchSteps, type DispatchOptions } from "../watch/backlog.ts";
 import { RangeIndex } from "../watch/range-index.ts";
 import { PinnedRevision } from "../watch/pinned-revision.ts";
 import { WatchCount, weightOf } from "../watch/watch-count.ts";
@@ -120,7 +120,7 @@ export class V2Tree implements V2TreeView {
     this.#pending = [];
     for (const { pinned, release } of pending) {
       const isRare = pinned.record.parts !== undefined;
-      const wait = (): JobOptions => ({ size: this.#sizeOf(pinned.record), bytes: pinned.bytes, isRare, release: pinned.pin() });
+      const wait = (): DispatchOptions => ({ size: this.#sizeOf(pinned.record), bytes: pinned.bytes, isRare, release: pinned.pin() });
       this.#backlog.add(this.#notifyAll(pinned), wait);
       release();
     }

@@ -6,14 +6,14 @@
 /** Incremental dispatch work. Each step yields its size (cost): about one per key or watched range scanned. */
 export type DispatchSteps = Generator<number, void, void>;
 
-/** Describes a job that has to be queued. */
-export interface JobOptions {
-  /** The job's estimated cost, and the memory that it retains. */
+/** Describes a dispatch that has to be queued. */
+export interface DispatchOptions {
+  /** The dispatch's estimated cost, and the memory that it retains. */
   readonly size: number;
   readonly bytes?: number | undefined;
-  /** Whether such jobs cannot arrive in bursts, so that their writes need no backpressure. */
+  /** Whether such dispatches cannot arrive in bursts, so that their writes need no backpressure. */
   readonly isRare?: boolean;
-  /** Called when the job is done. */
+  /** Called when the dispatch is done. */
   readonly release?: (() => void) | undefined;
 }
 
@@ -21,24 +21,24 @@ export interface JobOptions {
 const INLINE_SLICES = 0.1;
 /** Backlog at which watchers lag by about a second. As backpressure, each write then processes as much work as it adds. */
 const LATE_SLICES = 200;
-/** Above either of these limits, backpressure also applies to rare jobs. */
+/** Above either of these limits, backpressure also applies to rare dispatches. */
 const FULL_SLICES = 8_000;
 const FULL_BYTES = 64 * 1024 * 1024;
-const JOB_BYTES = 1_024;
+const DISPATCH_BYTES = 1_024;
 
-interface Job extends JobOptions {
+interface Dispatch extends DispatchOptions {
   readonly steps: DispatchSteps;
-  /** The job's remaining cost. */
+  /** The dispatch's remaining cost. */
   remaining: number;
-  next: Job | null;
+  next: Dispatch | null;
   done?: Promise<void>;
   resolve?: () => void;
 }
 
 export class Backlog {
   readonly #slice: number;
-  #first: Job | null = null;
-  #last: Job | null = null;
+  #first: Dispatch | null = null;
+  #last: Dispatch | null = null;
   #remaining = 0;
   #bytes = 0;
 
@@ -51,14 +51,14 @@ export class Backlog {
     return this.#first === null;
   }
 
-  /** Resolves when all currently queued jobs are done; undefined if there are none. */
+  /** Resolves when all currently queued dispatches are done; undefined if there are none. */
   untilDone(): Promise<void> | undefined {
     const last = this.#last;
     return last === null ? undefined : (last.done ??= new Promise((resolve) => (last.resolve = resolve)));
   }
 
-  /** Runs a job after all earlier ones, inline if it is small. @param wait called only if the job is queued */
-  add(steps: DispatchSteps, wait: () => JobOptions): void {
+  /** Runs a dispatch after all earlier ones, inline if it is small. @param wait called only if the dispatch is queued */
+  add(steps: DispatchSteps, wait: () => DispatchOptions): void {
     const inline = this.#slice * INLINE_SLICES;
     const isFirst = this.isEmpty;
     if (isFirst && endsWithin(steps, inline)) return;
@@ -66,7 +66,7 @@ export class Backlog {
     this.addLater(steps, waiting);
     if (isFirst) return;
     const { size, isRare = false } = waiting;
-    // A small job always processes as much work as it adds, or the backlog would grow under any steady load.
+    // A small dispatch always processes as much work as it adds, or the backlog would grow under any steady load.
     if (this.#remaining > FULL_SLICES * this.#slice || this.#bytes > FULL_BYTES) this.work(Math.max(size, this.#slice));
     else this.work(this.isLate() && !isRare ? size : Math.min(size, inline));
   }
@@ -76,39 +76,39 @@ export class Backlog {
     return this.#remaining + coming > LATE_SLICES * this.#slice;
   }
 
-  /** Queues a job without running any work. */
-  addLater(steps: DispatchSteps, waiting: JobOptions): void {
-    const job: Job = { ...waiting, steps, remaining: waiting.size, next: null };
-    if (this.#last === null) this.#first = job;
-    else this.#last.next = job;
-    this.#last = job;
-    this.#remaining += job.remaining;
-    this.#bytes += JOB_BYTES + (job.bytes ?? 0);
+  /** Queues a dispatch without running any work. */
+  addLater(steps: DispatchSteps, waiting: DispatchOptions): void {
+    const dispatch: Dispatch = { ...waiting, steps, remaining: waiting.size, next: null };
+    if (this.#last === null) this.#first = dispatch;
+    else this.#last.next = dispatch;
+    this.#last = dispatch;
+    this.#remaining += dispatch.remaining;
+    this.#bytes += DISPATCH_BYTES + (dispatch.bytes ?? 0);
   }
 
   /** @param size cost budget @returns whether the backlog is empty */
   work(size = this.#slice): boolean {
-    for (let left = size, job = this.#first; job !== null && left > 0; job = this.#first) {
-      const step = job.steps.next();
-      const spent = step.done === true ? job.remaining : Math.min(job.remaining, step.value);
-      job.remaining -= spent;
+    for (let left = size, dispatch = this.#first; dispatch !== null && left > 0; dispatch = this.#first) {
+      const step = dispatch.steps.next();
+      const spent = step.done === true ? dispatch.remaining : Math.min(dispatch.remaining, step.value);
+      dispatch.remaining -= spent;
       this.#remaining -= spent;
-      if (step.done === true) this.#end(job);
+      if (step.done === true) this.#end(dispatch);
       else left -= step.value;
     }
     return this.isEmpty;
   }
 
-  #end(job: Job): void {
-    this.#first = job.next;
-    if (job.next === null) this.#last = null;
-    this.#bytes -= JOB_BYTES + (job.bytes ?? 0);
-    job.release?.();
-    job.resolve?.();
+  #end(dispatch: Dispatch): void {
+    this.#first = dispatch.next;
+    if (dispatch.next === null) this.#last = null;
+    this.#bytes -= DISPATCH_BYTES + (dispatch.bytes ?? 0);
+    dispatch.release?.();
+    dispatch.resolve?.();
   }
 }
 
-/** Runs steps until their cost reaches `size`. @returns whether the job is done */
+/** Runs steps until their cost reaches `size`. @returns whether the dispatch is done */
 function endsWithin(steps: DispatchSteps, size: number): boolean {
   for (let left = size; left > 0;) {
     const step = steps.next();
