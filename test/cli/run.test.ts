@@ -210,7 +210,7 @@ test("with --at-once 1, a change that fails reaches one instance, and the next o
 test("an instance that acquires the permit restarts with the newest configuration, even before the change event arrives", async () => {
   await publish({ colour: "blue" });
   const { signal } = new AbortController();
-  const wanted = { namespaces: ["app"], fileKeys: [], environment: {} };
+  const wanted = { configs: ["app"], fileKeys: [], environment: {} };
   const client = connect(server.url);
   const latest = new LatestSettings(client, wanted, signal, () => {});
   const running = keepRunning(latest, {
