@@ -119,7 +119,7 @@ export async function breakLock(context: RecipeContext, name: string): Promise<L
  * Runs `work` with a lock and the values of `options.read`. Releases the lock afterwards, unless `commitAndRelease` has done so.
  * @example
  * ```ts
- * import { fromEnv, withLock } from "quorate-client";
+ * import { fromEnv, withLock } from "quorate-client/tiny";
  *
  * const q = fromEnv();
  * await withLock(q, "invoices", { read: ["last"], wait: "5s" }, async (hold, { values }) => {
@@ -140,7 +140,7 @@ export function withLock<T, const Read extends LockRead = []>(
  * otherwise as `acquireLock` does, and what `work` throws
  * @example
  * ```ts
- * import { fromEnv, withLock } from "quorate-client";
+ * import { fromEnv, withLock } from "quorate-client/tiny";
  *
  * const q = fromEnv();
  * await withLock(q, "deploy", async ({ signal }) => {

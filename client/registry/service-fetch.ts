@@ -58,7 +58,7 @@ const OPTION_NAMES = ["zone", "tag", "maxAge", "staleIfError", "attemptTimeout",
  * @throws QuorateError `badField`
  * @example
  * ```ts
- * import { fromEnv, serviceFetch } from "quorate-client";
+ * import { fromEnv, serviceFetch } from "quorate-client/tiny";
  *
  * const q = fromEnv();
  * const billing = serviceFetch(q, "billing");

@@ -68,7 +68,7 @@ test("every property in it has a description", () => {
 
 /** test/pack/doc-samples.ts checks that the packages contain them. */
 test("the examples in the JSDoc compile", { timeout: INSTALL_MS }, () => {
-  const examples = examplesIn(PROJECT_ROOT, "client/**/*.ts");
+  const examples = examplesIn(PROJECT_ROOT, "client/{*,!(dist)/**/*}.ts");
   expect(examples.map(({ name }) => name)).toEqual(WITH_EXAMPLE);
   expect(compileAgainstSources(examples)).toEqual([]);
 });

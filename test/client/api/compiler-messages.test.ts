@@ -9,7 +9,8 @@ import { tempDir } from "../../helpers/temp-dir.ts";
 const HEADER = [
   'import { type FullClient, type Hold, type JobDefinition, type JobOptions, type JobSchedule } from "quorate-client";',
   'import { type LockHold, type LockOptions, type QueueOptions, type StandardSchema, type Codec, type TypedKey } from "quorate-client";',
-  'import { acquireLock, job, json, tryLock, verifyDelivery, withLock } from "quorate-client";',
+  'import { job, json, verifyDelivery } from "quorate-client";',
+  'import { acquireLock, tryLock, withLock } from "quorate-client/tiny";',
   "declare const q: FullClient, request: Request, secret: string;",
   "declare const input: StandardSchema<string, number>;",
   "type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;",
@@ -73,7 +74,7 @@ beforeAll(() => {
     module: "nodenext",
     lib: ["ES2023", "WebWorker", "WebWorker.Iterable"],
     types: [],
-    paths: { "quorate-client": [join(PROJECT_ROOT, "client", "all.ts")] },
+    paths: { "quorate-client": [join(PROJECT_ROOT, "client", "all.ts")], "quorate-client/tiny": [join(PROJECT_ROOT, "client", "tiny.ts")] },
   };
   writeFileSync(join(cwd, "tsconfig.json"), JSON.stringify({ compilerOptions }));
   writeFileSync(join(cwd, "calls.mts"), LINES.join("\n"));
