@@ -269,6 +269,27 @@ test("a deleted key is found by a part of its name, in upper or lower case", asy
   }
 });
 
+test("the cursor leads through all changes and deletions, also within one revision", async () => {
+  const keys = Array.from({ length: 1_100 }, (_, n) => `paged/${1_000 + n}`);
+  for (let at = 0; at < keys.length; at += 100) {
+    await ask("POST", "/v1/txn", { body: { success: keys.slice(at, at + 100).map((key) => ({ op: "put", key, value: "" })) } });
+  }
+  await ask("DELETE", "/v1/kv/paged/?prefix");
+  const pagesOf = async (path: string, field: string, query = ""): Promise<string[][]> => {
+    const { json } = await ask("GET", path + query);
+    const page = (json![field] as { key: string }[]).map(({ key }) => key);
+    return json!["cursor"] === undefined ? [page] : [page, ...(await pagesOf(path, field, `&cursor=${json!["cursor"] as string}`))];
+  };
+  const newestFirst = keys.toReversed();
+  expect(await pagesOf("/v1/deletions?from=paged/&to=paged0", "deletions")).toEqual([
+    newestFirst.slice(0, 1_000),
+    newestFirst.slice(1_000),
+  ]);
+  const halves = [newestFirst.slice(0, 550), newestFirst.slice(550)];
+  expect(await pagesOf("/v1/history?prefix=paged/&limit=550", "changes")).toEqual([...halves, ...halves]);
+  expect(await ask("GET", "/v1/history?prefix=paged/&cursor=x")).toMatchObject({ status: 400, json: { field: "cursor" } });
+});
+
 test("a time maps to a revision, and unavailable history is reported", async () => {
   const at = async (text: string | number) => (await ask("GET", `/v1/revision?at=${encodeURIComponent(text)}`)).json;
   await put("app/color", "blue");

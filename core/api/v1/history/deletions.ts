@@ -9,11 +9,11 @@ import { flagParam, optionalBytesParam } from "../framework/fields.ts";
 import { changeOut, changesToJson } from "./history.ts";
 import { lazyJson } from "../framework/long-json.ts";
 import { operation } from "../framework/operation.ts";
-import { pastChanges, plainParam } from "./past-changes.ts";
+import { cursorOut, cursorParam, pastChanges, plainParam } from "./past-changes.ts";
 import { isOne, rangeIn } from "../framework/wire.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
 
-/** The newest ones are returned. */
+/** Per page. */
 const DELETIONS_MAX = 1_000;
 
 const deletionOut = changeOut.omit({ type: true });
@@ -25,9 +25,12 @@ const deletions = operation("GET", "/v1/deletions", () => ({
   query: z.object({
     key: optionalBytesParam("One key."),
     prefix: optionalBytesParam("All keys with this prefix. An empty prefix means all keys."),
+    from: optionalBytesParam("All keys from this one on, up to but not including `to`."),
+    to: optionalBytesParam("End of the range that begins at `from`. Default: no end."),
     plain: plainParam,
     gone: flagParam.describe("Leave out keys that exist again."),
     contains: z.string().optional().describe("Only keys that contain this text, in any case."),
+    cursor: cursorParam,
   }),
   replies: {
     200: {
@@ -36,24 +39,26 @@ const deletions = operation("GET", "/v1/deletions", () => ({
         deletions: z.array(deletionOut).describe(`Newest first, up to ${DELETIONS_MAX} or 8 MiB of keys.`),
         compactRevision: z.int().describe("Deletions up to this revision are no longer known."),
         revision: z.int(),
+        cursor: cursorOut,
       }),
     },
   },
   handle: async (call) => {
-    const { contains = "", plain, gone, ...selection } = call.query;
-    const keys = { ...selection, from: undefined, to: undefined };
-    if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
+    const { contains = "", plain, gone, cursor: before, ...keys } = call.query;
+    if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key, prefix and from is required");
     const wanted = contains.toLowerCase();
     const exists = (key: Bytes): boolean => call.member.store.range(readOf(oneKey(key), { countOnly: true })).count > 0;
-    const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), {
+    const { changes, compactRevision, revision, cursor } = await pastChanges(call, rangeIn(keys), {
       max: DELETIONS_MAX,
       noPut: true,
+      before,
       isWanted: ({ kv: { key } }) =>
         (!plain || isPlain(key)) && (wanted === "" || utf8Decode(key).toLowerCase().includes(wanted)) && !(gone && exists(key)),
     });
     const { store } = call.member;
     const found = changesToJson(store, changes, { hasType: false });
-    return lazyJson(call, { deletions: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
+    const compacted = Math.max(compactRevision, store.compactedRevision);
+    return lazyJson(call, { deletions: found, compactRevision: compacted, revision, ...(cursor && { cursor }) }, revision);
   },
 }));
 

@@ -8,7 +8,7 @@ import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { optionalBytesParam } from "../framework/fields.ts";
 import { LazyList, lazyJson } from "../framework/long-json.ts";
 import { operation } from "../framework/operation.ts";
-import { pastChanges } from "./past-changes.ts";
+import { cursorOut, cursorParam, pastChanges } from "./past-changes.ts";
 import { bytesOut, isOne, rangeIn } from "../framework/wire.ts";
 import { bytesToJson } from "../../../values/bytes-to-json.ts";
 import { GROUPS } from "../operations/operation-groups.ts";
@@ -47,6 +47,7 @@ const history = operation("GET", "/v1/history", () => ({
       .pipe(z.int().min(1).max(CHANGES_MAX))
       .default(CHANGES)
       .describe(`Number of changes, at most ${CHANGES_MAX}. Default: ${CHANGES}.`),
+    cursor: cursorParam,
   }),
   replies: {
     200: {
@@ -55,17 +56,19 @@ const history = operation("GET", "/v1/history", () => ({
         changes: z.array(changeOut).describe("Newest first. The list ends early at 8 MiB of keys."),
         compactRevision: z.int().describe("Changes up to this revision are no longer known."),
         revision: z.int(),
+        cursor: cursorOut,
       }),
     },
   },
   handle: async (call) => {
-    const { limit, ...selection } = call.query;
+    const { limit, cursor: before, ...selection } = call.query;
     const keys = { ...selection, from: undefined, to: undefined };
     if (!isOne(keys) || keys.key === EMPTY) throw errBadField("key", "key: exactly one of key and prefix is required");
-    const { changes, compactRevision, revision } = await pastChanges(call, rangeIn(keys), { max: limit });
+    const { changes, compactRevision, revision, cursor } = await pastChanges(call, rangeIn(keys), { max: limit, before });
     const { store } = call.member;
     const found = changesToJson(store, changes);
-    return lazyJson(call, { changes: found, compactRevision: Math.max(compactRevision, store.compactedRevision), revision }, revision);
+    const compacted = Math.max(compactRevision, store.compactedRevision);
+    return lazyJson(call, { changes: found, compactRevision: compacted, revision, ...(cursor && { cursor }) }, revision);
   },
 }));
 

@@ -1,4 +1,5 @@
 /** Changes of keys since the last compaction. */
+import * as z from "zod";
 import { EMPTY } from "../../../bytes/bytes.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { KeySlices } from "../../../store/mvcc/read-budget.ts";
@@ -17,18 +18,38 @@ const READER_BYTES = 512 * 1024;
 
 export const plainParam = flagParam.describe("Leave out the keys of recipes, which begin with `/quorate/`, except for configuration.");
 
+/** The place of a change in the history of a range. A revision alone is not enough, because one can change any number of keys. */
+interface Position {
+  readonly revision: number;
+  /** Among the changes of that revision. */
+  readonly index: number;
+}
+
+const END: Position = { revision: Infinity, index: 0 };
+
+export const cursorParam = z
+  .string()
+  .regex(/^\d{1,15}-\d{1,15}$/, "must be the cursor of an earlier page")
+  .transform((text): Position => ({ revision: Number(text.split("-")[0]), index: Number(text.split("-")[1]) }))
+  .optional()
+  .describe("`cursor` of the previous page.");
+export const cursorOut = z.string().optional().describe("Cursor of the next page, with earlier changes; missing on the last page.");
+
 export interface PastChanges {
   /** Newest first, without values. */
   readonly changes: readonly WatchEvent[];
   /** Changes up to this revision are no longer known. */
   readonly compactRevision: number;
   readonly revision: number;
+  /** For `cursorParam`. undefined: there are no earlier changes. */
+  readonly cursor: string | undefined;
 }
 
 interface PastChangesOptions {
   readonly max: number;
   readonly noPut?: boolean;
   readonly after?: number;
+  readonly before?: Position | undefined;
   readonly isWanted?: (event: WatchEvent) => boolean;
 }
 
@@ -37,35 +58,54 @@ export type Reader = Pick<Call, "member" | "store" | "services" | "signal">;
 /**
  * Reads the latest changes of a range, up to `max` changes or `PAGE_BYTES_MAX` of keys. The result is as fresh as any other read, and ends
  * at `revision` despite concurrent writes.
- * @param options.after only changes after this revision @param options.isWanted only these changes
+ * @param options.after only changes after this revision @param options.before only changes before this one
+ * @param options.isWanted only these changes
  * @throws QuorateError permissionDenied
  */
 export async function pastChanges(
   call: Reader,
   range: KeyRange,
-  { max, noPut = false, after = 0, isWanted = () => true }: PastChangesOptions,
+  { max, noPut = false, after = 0, before = END, isWanted = () => true }: PastChangesOptions,
 ): Promise<PastChanges> {
   await mayRead(call, range);
   const { store } = call.member;
   for (;;) {
     const { revision } = store;
     const compactRevision = Math.max(0, store.compactedRevision); // negative before the first compaction
-    let changes: WatchEvent[] = [];
-    const wanted = { ...range, noPut, after: Math.max(after, compactRevision), revision };
+    let latest: Placed[] = [];
+    let [count, current, index] = [0, 0, 0];
+    const wanted = { ...range, noPut, after: Math.max(after, compactRevision), revision: Math.min(revision, before.revision) };
     const isComplete = await scanHistory(call, wanted, (events) => {
-      changes = firstOf([...events.filter(isWanted).slice(-max).toReversed().map(withoutValue), ...changes], max);
+      const found: Placed[] = [];
+      for (const event of events) {
+        index = event.kv.modRevision === current ? index + 1 : 0;
+        current = event.kv.modRevision;
+        if ((current < before.revision || index < before.index) && isWanted(event)) found.push({ event, index });
+      }
+      count += found.length;
+      latest = firstOf([...found.slice(-max).toReversed().map(withoutValue), ...latest], max);
     });
-    if (isComplete) return { changes, compactRevision, revision };
+    if (isComplete) {
+      const last = count > latest.length ? latest.at(-1) : undefined;
+      const cursor = last && `${last.event.kv.modRevision}-${last.index}`;
+      return { changes: latest.map(({ event }) => event), compactRevision, revision, cursor };
+    }
     await call.services.scheduler.pause();
   }
 }
 
-/** A thousand values can be larger than the heap. */
-const withoutValue = (event: WatchEvent): WatchEvent => ({ ...event, kv: { ...event.kv, value: EMPTY } });
+/** A change with the `index` of its `Position`. */
+interface Placed {
+  readonly event: WatchEvent;
+  readonly index: number;
+}
 
-function firstOf(changes: readonly WatchEvent[], max: number): WatchEvent[] {
+/** A thousand values can be larger than the heap. */
+const withoutValue = ({ event, index }: Placed): Placed => ({ event: { ...event, kv: { ...event.kv, value: EMPTY } }, index });
+
+function firstOf(changes: readonly Placed[], max: number): Placed[] {
   let bytes = 0;
-  const last = changes.findIndex(({ kv }, at) => (bytes += kv.key.length) >= PAGE_BYTES_MAX || at + 1 === max);
+  const last = changes.findIndex(({ event }, at) => (bytes += event.kv.key.length) >= PAGE_BYTES_MAX || at + 1 === max);
   return changes.slice(0, last < 0 ? max : last + 1);
 }
 
