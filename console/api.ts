@@ -274,8 +274,9 @@ async function withFailover<T>(attempt: (attemptMs: number) => Promise<T>): Prom
   }
 }
 
-/** Whether a request changes nothing. Requests to the v3 gateway are all sent with POST. */
-const isRead = ({ method, path, repeatable }: ApiCall): boolean => method === "GET" || (repeatable === true && path.startsWith("/v3/"));
+/** Whether a request changes nothing. Transactions, and all requests to the v3 gateway, are sent with POST. */
+const isRead = ({ method, path, repeatable }: ApiCall): boolean =>
+  method === "GET" || (repeatable === true && (path.startsWith("/v3/") || path === "/v1/txn"));
 
 const isV1 = ({ path }: ApiCall): boolean => path.startsWith("/v1/") || path.startsWith("/admin/");
 

@@ -1,6 +1,6 @@
 /**
  * Formats JSON and YAML. In JSON, only white space changes, so that large numbers, duplicate names and their order are preserved. In YAML,
- * comments are preserved. The YAML package is as large as the rest of the console, so it is loaded on first use.
+ * comments and numbers are preserved. The YAML package is as large as the rest of the console, so it is loaded on first use.
  */
 import { format } from "jsonc-parser";
 
@@ -10,7 +10,8 @@ export async function formatted(text: string): Promise<string> {
   // Text that begins like JSON is meant to be JSON, but may also parse as YAML with another meaning.
   if (/^\s*[{[]/.test(text)) JSON.parse(text);
   const { isCollection, parseAllDocuments } = await import("yaml");
-  const documents = parseAllDocuments(text);
+  // This schema reads all scalars as strings. As numbers, they would be rounded or written differently.
+  const documents = parseAllDocuments(text, { schema: "failsafe" });
   if (!Array.isArray(documents)) return text; // empty
   for (const { errors } of documents) if (errors[0] !== undefined) throw errors[0];
   // Plain text is a valid YAML scalar, but formatting it would remove its line breaks.

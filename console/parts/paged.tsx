@@ -16,11 +16,13 @@ interface PagedProps<T> {
   readonly startAt?: number;
   /** Items per page. Default: `ROWS`. */
   readonly rows?: number;
+  /** Loads further items. undefined: the list is complete. */
+  readonly onMore?: (() => void) | undefined;
   /** Shows the items of the page. */
   readonly children: (shown: readonly T[]) => ComponentChildren;
 }
 
-export function Paged<T>({ items, what, many, startAt = 0, rows = ROWS, children }: PagedProps<T>) {
+export function Paged<T>({ items, what, many, startAt = 0, rows = ROWS, onMore, children }: PagedProps<T>) {
   const [wanted, setPage] = useState(Math.floor(startAt / rows));
   const last = Math.max(0, Math.ceil(items.length / rows) - 1);
   const page = Math.min(wanted, last); // the list may have become shorter
@@ -28,18 +30,24 @@ export function Paged<T>({ items, what, many, startAt = 0, rows = ROWS, children
   return (
     <>
       {children(items.slice(from, from + rows))}
-      {last > 0 && (
+      {(last > 0 || onMore !== undefined) && (
         <div class="bar">
-          <button disabled={page === 0} onClick={() => setPage(page - 1)}>
+          <button type="button" disabled={page === 0} onClick={() => setPage(page - 1)}>
             Previous
           </button>
-          <button disabled={page === last} onClick={() => setPage(page + 1)}>
+          <button type="button" disabled={page === last} onClick={() => setPage(page + 1)}>
             Next
           </button>
           <span class="nothing" role="status">
             {(from + 1).toLocaleString("en")} to {Math.min(from + rows, items.length).toLocaleString("en")} of{" "}
+            {onMore !== undefined && "the first "}
             {counted(items.length, what, many)}
           </span>
+          {onMore !== undefined && (
+            <button type="button" onClick={onMore}>
+              Load more
+            </button>
+          )}
         </div>
       )}
     </>

@@ -195,7 +195,7 @@ export function accessSuite(lab: () => ConsoleLab): void {
       await page.getByRole("listitem").getByText("leads in term").first().waitFor();
       expect(await page.getByRole("listitem").filter({ hasText: "held by" }).count()).toBe(0);
       await lab().open("keys/tree/");
-      await page.getByText("ann does not have permission to do this.").waitFor();
+      await page.getByText("Keys that you may not read are left out.").waitFor();
       await page.getByRole("link", { name: "app/", exact: true }).click();
       await page.locator('tr[data-key="app/config"]').getByRole("link").click();
       await page.getByLabel("Value").fill("no");

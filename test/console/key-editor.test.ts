@@ -31,6 +31,7 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
   const open = (key: string) => page.goto(`${server.url}/console/keys/key/${key}`);
   const field = () => page.getByLabel("Value");
   const button = (name: string) => page.getByRole("button", { name, exact: true });
+  const isRead = (route: Route): boolean => route.request().postData()!.includes('"op":"get"');
   const conflict = () => page.getByRole("alert").filter({ hasText: "Someone else" });
 
   test("creates a key with an empty value", async () => {
@@ -100,8 +101,8 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
     await put("slow", "old");
     await open("slow");
     await field().fill("first");
-    await page.route("**/v3/kv/range*", () => {}); // no read gets a response
-    const saving = new Promise<Route>((resolve) => void page.route("**/v3/kv/txn", resolve, { times: 1 }));
+    await page.route("**/v1/txn*", (route) => void (isRead(route) || route.continue())); // no read gets a response
+    const saving = new Promise<Route>((resolve) => void page.route("**/v1/txn", resolve, { times: 1 }));
     await button("Save").click();
     const save = await saving;
     await field().fill("second");
@@ -128,7 +129,9 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
     await put("failing", "old");
     await open("failing");
     await field().waitFor();
-    await page.route("**/v3/kv/range*", (route) => route.fulfill({ status: 400, json: { code: 3, message: "not today" } }));
+    await page.route("**/v1/txn*", (route) =>
+      route.fulfill({ status: 400, json: { status: 400, code: "bad_field", detail: "not today" } }),
+    );
     await put("failing", "new");
     await page.locator("[data-editor] > .failure").getByText("not today").waitFor();
     expect(await field().inputValue()).toBe("old");

@@ -57,7 +57,7 @@ export function keysSuite(lab: () => ConsoleLab): void {
     test("have their values shown, however slow the connection is", async () => {
       const { page } = lab();
       await lab().put("slow/line", "here at last");
-      await page.route("**/v3/kv/range", async (route) => {
+      await page.route("**/v1/txn", async (route) => {
         await new Promise((resolve) => setTimeout(resolve, 1_500));
         await route.continue().catch(() => undefined); // the request was aborted
       });

@@ -47,7 +47,7 @@ export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: st
   describe("long values", () => {
     test("only visible lines are drawn, and a save changes only what was typed", async () => {
       const { page } = lab();
-      const text = `first\r\n${megabyteOf("\tone\r\ntwo  \n\u2028three\rשלום עולם\0\ufeff\n\n")}`;
+      const text = `first\r\n${megabyteOf("\tone\r\ntwo  \n\u2028three\rשלום עולם\x1b\ufeff\n\n")}`;
       await open("long/lines", text);
       await page.keyboard.type("a");
       await expectFewDrawn();

@@ -34,7 +34,7 @@ export function pastSuite(lab: () => ConsoleLab): void {
       await dialog.locator(".diff ins").getByText("red").waitFor();
       await lab().put("shop/color", "green"); // a concurrent change
       await lab().button("Bring back", dialog).click();
-      await dialog.getByRole("alert").getByText("one of the keys has changed").waitFor();
+      await dialog.getByRole("alert").getByText("shop/color has changed in the meantime").waitFor();
       expect(await lab().valueOf("shop/color")).toBe("green");
       await page.keyboard.press("Escape");
       await lab().button("Bring this folder back …").click();

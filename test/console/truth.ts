@@ -263,7 +263,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
       await other.getByLabel("Value").waitFor();
       await show(true);
       const reads: string[] = [];
-      page.on("request", (request) => void (request.url().endsWith("/kv/range") && reads.push(request.url())));
+      page.on("request", (request) => void (request.url().endsWith("/v1/txn") && reads.push(request.url())));
       await lab().put("tabs/hidden", "1");
       // Both tabs are notified over the same connection.
       await other.waitForFunction(() => document.querySelector("textarea")?.value === "1", undefined, { polling: 100 });

@@ -1,9 +1,12 @@
 /** Line-by-line difference between two texts, with a few lines of context. */
 import { useState } from "preact/hooks";
 import { isJson, spacedJson } from "../format.ts";
+import { counted } from "../units.ts";
 import { diffPreview } from "./bounded-diff.ts";
+import { CutCode } from "./cut-code.tsx";
 import { type EditedText, LONG } from "./long-text.ts";
 
+/** Lines that are shown at first. */
 const LINES_MAX = 500;
 
 interface DifferenceProps {
@@ -15,6 +18,7 @@ interface DifferenceProps {
 const isLineOfJson = (text: string): boolean => !text.trimEnd().includes("\n") && isJson(text);
 
 export function Difference({ title, ...texts }: DifferenceProps) {
+  const [isWhole, setWhole] = useState(false);
   // Format JSON that is on a single line. Otherwise the difference would be one long line.
   const areLines = isLineOfJson(texts.before) && isLineOfJson(texts.after);
   const spaced = areLines ? { before: spacedJson(texts.before), after: spacedJson(texts.after) } : texts;
@@ -23,24 +27,42 @@ export function Difference({ title, ...texts }: DifferenceProps) {
   const end = before.endsWith("\n") || after.endsWith("\n") ? "" : "\n";
   const [old, fresh] = [before, after].map((text) => (text === "" ? "" : text + end)) as [string, string];
   const lines = diffPreview(old, fresh);
+  const isCut = !isWhole && lines !== undefined && lines.length > LINES_MAX;
   return (
     <figure>
       <figcaption>{title}</figcaption>
       {lines === undefined ? (
-        <p class="nothing">The texts are too different to compare.</p>
+        <>
+          <p class="nothing">The texts are too different to compare.</p>
+          <Side title="Before" text={texts.before} />
+          <Side title="After" text={texts.after} />
+        </>
       ) : (
         <pre class="diff" tabIndex={0}>
-          {lines.slice(0, LINES_MAX).map((line, at) => {
+          {(isCut ? lines.slice(0, LINES_MAX) : lines).map((line, at) => {
             if (line.startsWith("\\")) return <small key={at}>{"  (no newline at end)\n"}</small>;
             const text = `${line.charAt(0)} ${line.slice(1)}\n`;
             if (line.startsWith("+")) return <ins key={at}>{text}</ins>;
             if (line.startsWith("-")) return <del key={at}>{text}</del>;
             return <span key={at}>{text}</span>;
           })}
-          {lines.length > LINES_MAX && <span>{`… and ${lines.length - LINES_MAX} more lines\n`}</span>}
         </pre>
       )}
+      {isCut && (
+        <button type="button" onClick={() => setWhole(true)}>
+          Show {counted(lines.length - LINES_MAX, "more line")}
+        </button>
+      )}
     </figure>
+  );
+}
+
+function Side({ title, text }: { readonly title: string; readonly text: string }) {
+  return (
+    <details>
+      <summary>{title}</summary>
+      <CutCode text={text} />
+    </details>
   );
 }
 

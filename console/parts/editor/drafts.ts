@@ -15,6 +15,12 @@ export interface Draft {
   readonly stored?: string;
   /** Encoding of the text. Default: `text`. */
   readonly form?: "text" | "base64";
+  /** Content type of a key. */
+  readonly contentType?: string | undefined;
+  /** Whether the version of a key from which the text comes had a lease. */
+  readonly hasLease?: boolean;
+  /** Time to live that the user has entered for a key. */
+  readonly ttl?: string;
   /** Revision of the key or value when editing began. 0: it did not exist. */
   readonly base: string;
   /** Name of a new value that has not been saved yet. */

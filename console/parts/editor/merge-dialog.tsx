@@ -13,10 +13,11 @@ interface MergeProps {
   readonly onMerged: (text: string) => void;
 }
 
+/** If theirs changes again, the choices are reset, because they may belong to other conflicts. */
 export function Merge(props: MergeProps) {
   return (
     <OpenDialog trigger="Merge …" title="Merge both versions">
-      {(close) => <Merging {...props} close={close} />}
+      {(close) => <Merging key={props.theirs} {...props} close={close} />}
     </OpenDialog>
   );
 }

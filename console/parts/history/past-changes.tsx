@@ -5,7 +5,7 @@ import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { AsCurl } from "../action.tsx";
-import { RestoreKeys, Values } from "../keys/restore-keys.tsx";
+import { RestoreKeys } from "../keys/restore-keys.tsx";
 import { By } from "../by.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Filter } from "../filter.tsx";
@@ -13,6 +13,7 @@ import { KeyPath } from "../keys/key-path.tsx";
 import { Name, inText } from "../name.tsx";
 import { ReadableKeys } from "../keys/readable-keys.tsx";
 import { Paged } from "../paged.tsx";
+import { KeyDifference } from "./key-difference.tsx";
 import { type Change, type Span, changesIn, diffCall, pastPath } from "./past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
@@ -150,15 +151,4 @@ function Changed({ change: { key, change, revision, time, by }, span, onDone }: 
       </td>
     </tr>
   );
-}
-
-/** The difference between the values of one key. */
-export function KeyDifference({ name, span }: { readonly name: Bytes; readonly span: Span }) {
-  const call = diffCall({ key: name }, span);
-  const polled = usePoll((signal) => changesIn(call, signal), Infinity, call.path);
-  const { value } = polled;
-  if (value === undefined) return insteadOf(polled, "the values") ?? null;
-  const [change] = value;
-  if (change === undefined) return <Nothing>The value is the same.</Nothing>;
-  return <Values title={`Since revision ${span.from}`} before={change.before} after={change.after} />;
 }

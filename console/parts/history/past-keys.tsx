@@ -3,28 +3,30 @@ import { useState } from "preact/hooks";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../../client/tiny.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { v3Read, send } from "../../api.ts";
-import { type RangeMessage, base64Of, bytesOf, keyAt, keySegment, shown } from "../../key-value.ts";
+import { bytesOf, keyAt, keySegment, shown } from "../../key-value.ts";
 import { Link, goTo, goToPartBefore, currentRoute } from "../../router.tsx";
 import { RestoreKeys } from "../keys/restore-keys.tsx";
 import { By } from "../by.tsx";
-import { Code } from "../code.tsx";
-import { Nothing, insteadOf } from "../failure.tsx";
+import { CutCode } from "../editor/cut-code.tsx";
+import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Icon } from "../icon.tsx";
 import { countsOf, isFolder, pageOf } from "../keys/key-page.ts";
 import { KeyPath } from "../keys/key-path.tsx";
 import { Name, inText } from "../name.tsx";
-import { ReadableKeys } from "../keys/readable-keys.tsx";
-import { KeyDifference } from "./past-changes.tsx";
+import { areAllUnder } from "../keys/ranges.ts";
+import { OnlyReadable, ReadableKeys } from "../keys/readable-keys.tsx";
+import { readKey } from "../keys/key-version.ts";
+import { Paged } from "../paged.tsx";
+import { KeyDifference } from "./key-difference.tsx";
 import { type Span, pastPath, queryOf } from "./past.ts";
+import { usePages } from "./use-pages.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
 import { When } from "../when.tsx";
 
-const HISTORY_MAX = 50;
-/** Characters of a value that are shown. */
-const SHOWN_MAX = 20_000;
+/** Changes per request. */
+const HISTORY_LIMIT = 1_000;
 
 const folderPath = (folder: Bytes): string => pastPath(`keys/${keySegment(folder)}`);
 const keyPath = (key: Bytes): string => pastPath(`key/${keySegment(key)}`);
@@ -44,7 +46,10 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
       {isQuorateError(error) && error.reason === "permissionDenied" && (
         <ReadableKeys pathFor={(key, isPrefix) => (isPrefix ? folderPath(key) : keyPath(key))} />
       )}
-      {page?.rows.length === 0 && <Nothing>There were no keys {prefix === "" ? "then" : "with this prefix"}.</Nothing>}
+      <OnlyReadable prefix={prefix} />
+      {page?.rows.length === 0 && areAllUnder(page.ranges, prefix) && (
+        <Nothing>There were no keys {prefix === "" ? "then" : "with this prefix"}.</Nothing>
+      )}
       {page !== undefined && page.rows.length > 0 && (
         <Table label="Keys" columns={["Key", { number: "Changed at revision" }]}>
           {page.rows.map((row) => {
@@ -80,18 +85,9 @@ export function PastKeys({ span, prefix }: { readonly span: Span; readonly prefi
   );
 }
 
-type History = ReplyOf<"GET /v1/history">;
-
 export function PastKey({ span, name }: { readonly span: Span; readonly name: Bytes }) {
   const [reloads, setReloads] = useState(0);
-  const load = async (signal: AbortSignal) => {
-    const [{ kvs }, history] = await Promise.all([
-      send<RangeMessage>(v3Read("kv/range", { key: base64Of(name), revision: span.from }), signal),
-      send<History>({ method: "GET", path: `/v1/history?${queryOf({ key: name })}&limit=${HISTORY_MAX}` }, signal),
-    ]);
-    return { kv: kvs?.[0], history };
-  };
-  const polled = usePoll(load, Infinity, span.from, reloads);
+  const polled = usePoll((signal) => readKey(name, signal, span.from), Infinity, span.from);
   const { value: seen } = polled;
   if (seen === undefined) {
     return (
@@ -101,8 +97,6 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
       </>
     );
   }
-  const { kv, history } = seen;
-  const text = kv === undefined ? "" : shown(bytesOf(kv.value ?? ""));
   return (
     <>
       <div class="bar">
@@ -112,36 +106,45 @@ export function PastKey({ span, name }: { readonly span: Span; readonly name: By
           <RestoreKeys wanted={{ key: name }} since={span.from} what={inText(shown(name))} onDone={() => setReloads(reloads + 1)} />
         </span>
       </div>
-      {kv === undefined ? (
-        <Nothing>The key did not exist.</Nothing>
-      ) : (
-        <Code text={text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)} …` : text} />
-      )}
+      {seen.kv === null ? <Nothing>The key did not exist.</Nothing> : <CutCode text={shown(seen.kv.value)} />}
       <h2>{span.to === undefined ? "What is different now" : `What was different at revision ${span.to}`}</h2>
       <KeyDifference key={reloads} name={name} span={span} />
       <h2>Who has changed it</h2>
-      {history.changes.length === 0 ? (
-        <Nothing>Nobody, as far as the history goes back.</Nothing>
-      ) : (
-        <Table label="Changes of this key" columns={["Revision", "When", "Change", "By"]}>
-          {history.changes.map(({ revision, time, type, by }) => (
-            <tr key={revision} data-revision={revision}>
-              <td>
-                <Link to={pastPath(`key/${keySegment(name)}`, { at: String(revision), asked: undefined, oldest: undefined })}>
-                  {revision}
-                </Link>
-              </td>
-              <td>{time === 0 ? "in an etcd" : <When ms={time} />}</td>
-              <td>
-                <span class={`tag ${type === "delete" ? "bad" : "good"}`}>{type}</span>
-              </td>
-              <td>
-                <By of={by} />
-              </td>
-            </tr>
-          ))}
-        </Table>
-      )}
+      <Authors name={name} reloads={reloads} />
+    </>
+  );
+}
+
+function Authors({ name, reloads }: { readonly name: Bytes; readonly reloads: number }) {
+  const pages = usePages<ReplyOf<"GET /v1/history">>(() => [`/v1/history?${queryOf({ key: name })}&limit=${HISTORY_LIMIT}`], reloads);
+  const changes = pages.value?.flatMap((page) => page.changes);
+  if (changes === undefined) return insteadOf(pages, "the changes") ?? null;
+  if (changes.length === 0) return <Nothing>Nobody, as far as the history goes back.</Nothing>;
+  return (
+    <>
+      {pages.error !== undefined && <Failure error={pages.error} />}
+      <Paged items={changes} what="change" onMore={pages.onMore}>
+        {(page) => (
+          <Table label="Changes of this key" columns={["Revision", "When", "Change", "By"]}>
+            {page.map(({ revision, time, type, by }) => (
+              <tr key={revision} data-revision={revision}>
+                <td>
+                  <Link to={pastPath(`key/${keySegment(name)}`, { at: String(revision), asked: undefined, oldest: undefined })}>
+                    {revision}
+                  </Link>
+                </td>
+                <td>{time === 0 ? "in an etcd" : <When ms={time} />}</td>
+                <td>
+                  <span class={`tag ${type === "delete" ? "bad" : "good"}`}>{type}</span>
+                </td>
+                <td>
+                  <By of={by} />
+                </td>
+              </tr>
+            ))}
+          </Table>
+        )}
+      </Paged>
     </>
   );
 }

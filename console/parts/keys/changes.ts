@@ -10,7 +10,7 @@ import { type RangeMessage, rangeUnder } from "../../key-value.ts";
 import { token } from "../../state.ts";
 import { readableUnder } from "./readable-ranges.ts";
 import { type Polled, usePoll } from "../poll.ts";
-import type { Range } from "./ranges.ts";
+import { type Range, under } from "./ranges.ts";
 
 /** Changes within this time are reported together. */
 const BATCH_MS = 150;
@@ -80,16 +80,18 @@ export function followReadable(
   keys: Watched,
   onBatch: (batch: WatchBatch) => void,
   onGap: (error: unknown) => void,
-  after: number,
+  after?: number,
+  onState?: (error: unknown) => void,
 ): () => void {
-  if (!("prefix" in keys)) return follow(keys, onBatch, onGap, after);
+  if (!("prefix" in keys)) return follow(keys, onBatch, onGap, after, onState);
   const over = new AbortController();
   const begin = async (): Promise<void> => {
-    const ranges = await readableUnder(keys.prefix);
+    // Without the ranges, the watch of the whole prefix reports what is wrong, and retries.
+    const ranges = await readableUnder(keys.prefix).catch(() => [under(keys.prefix)]);
     if (over.signal.aborted) return;
-    for (const range of ranges) over.signal.addEventListener("abort", follow(range, onBatch, onGap, after));
+    for (const range of ranges) over.signal.addEventListener("abort", follow(range, onBatch, onGap, after, onState));
   };
-  begin().catch(onGap);
+  void begin();
   return () => over.abort();
 }
 

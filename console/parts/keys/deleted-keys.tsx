@@ -2,19 +2,21 @@
 import { useState } from "preact/hooks";
 import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import { bytesOf } from "../../../client/wire/v1-messages.ts";
-import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
-import { type ApiCall, send } from "../../api.ts";
-import { nameSegment, keySegment, shown } from "../../key-value.ts";
+import { type Bytes, EMPTY, ZERO } from "../../../core/bytes/bytes.ts";
+import { asCurl } from "../../api.ts";
+import { nameSegment, keySegment, percentOf, shown } from "../../key-value.ts";
 import { Link, goTo } from "../../router.tsx";
-import { AsCurl } from "../action.tsx";
+import { CopyCurl } from "../action.tsx";
 import { RestoreKeys } from "./restore-keys.tsx";
 import { By } from "../by.tsx";
-import { Nothing, insteadOf } from "../failure.tsx";
+import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { Paged } from "../paged.tsx";
-import { ReadableChanges } from "../history/past-changes.tsx";
+import { type Range, under } from "./ranges.ts";
+import { OnlyReadable } from "./readable-keys.tsx";
 import { readableUnder } from "./readable-ranges.ts";
-import { type Wanted, pastPath, queryOf } from "../history/past.ts";
+import { pastPath } from "../history/past.ts";
+import { usePages } from "../history/use-pages.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
@@ -25,12 +27,9 @@ type Deletion = ItemOf<Found["deletions"]>;
 export function DeletedKeys({ text }: { readonly text: string }) {
   const [typed, setTyped] = useState(text);
   const [reloads, setReloads] = useState(0);
-  const load = async (signal: AbortSignal) => {
-    const found = await Promise.all((await readable()).map((wanted) => send<Found>(callFor(wanted, text), signal)));
-    return latestOf(found.flatMap(({ deletions }) => deletions));
-  };
-  const polled = usePoll(load, Infinity, text, reloads);
-  const { value: deletions } = polled;
+  const { value: ranges = [under(EMPTY)] } = usePoll(() => readableUnder(EMPTY), Infinity);
+  const pages = usePages<Found>(async () => (await readableUnder(EMPTY)).map((range) => pathFor(range, text)), reloads);
+  const deletions = pages.value && latestOf(pages.value.flatMap((page) => page.deletions));
   return (
     <>
       <form
@@ -49,15 +48,15 @@ export function DeletedKeys({ text }: { readonly text: string }) {
           onInput={(event) => setTyped(event.currentTarget.value)}
         />
         <button class="primary">Search</button>
-        <AsCurl call={callFor(ALL, text)} />
+        <CopyCurl command={ranges.map((range) => asCurl({ method: "GET", path: pathFor(range, text) })).join("\n")} />
       </form>
-      {deletions === undefined && insteadOf(polled, "deleted keys")}
-      <ReadableChanges error={polled.error} />
+      {deletions === undefined ? insteadOf(pages, "deleted keys") : pages.error !== undefined && <Failure error={pages.error} />}
+      <OnlyReadable />
       {deletions?.length === 0 && (
         <Nothing>{text === "" ? "No keys were deleted" : "No deleted key has this in its name"}, as far as the history goes back.</Nothing>
       )}
       {deletions !== undefined && deletions.length > 0 && (
-        <Paged items={deletions} what="deleted key">
+        <Paged items={deletions} what="deleted key" onMore={pages.onMore}>
           {(page) => (
             <Table label="Deleted keys" columns={["Key", "Deleted", "By", { hidden: "Actions" }]}>
               {page.map(({ name, revision, time, by }) => (
@@ -99,21 +98,9 @@ export function DeletedKeys({ text }: { readonly text: string }) {
   );
 }
 
-const ALL: Wanted = { prefix: EMPTY };
-
-const callFor = (wanted: Wanted, text: string): ApiCall => ({
-  method: "GET",
-  path: `/v1/deletions?${queryOf(wanted)}&plain&gone${text === "" ? "" : `&contains=${encodeURIComponent(text)}`}`,
-});
-
-/** The keys and prefixes that a restricted user may search. The API accepts no other ranges. */
-async function readable(): Promise<readonly Wanted[]> {
-  const found = (await readableUnder(EMPTY)).flatMap(({ key, end }): readonly Wanted[] => {
-    if (key === ZERO && end === ZERO) return [ALL];
-    if (end === successor(key)) return [{ key }];
-    return end === prefixEnd(key) ? [{ prefix: key }] : [];
-  });
-  return found.length === 0 ? [ALL] : found;
+function pathFor({ key, end }: Range, text: string): string {
+  const keys = `from=${percentOf(key)}${end === ZERO ? "" : `&to=${percentOf(end)}`}`;
+  return `/v1/deletions?${keys}&plain&gone${text === "" ? "" : `&contains=${encodeURIComponent(text)}`}`;
 }
 
 /** A key may have been deleted several times. Only its last value is offered. */

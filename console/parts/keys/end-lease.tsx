@@ -1,5 +1,6 @@
-/** Revokes a lease after showing the keys that this deletes. If it has other keys by then, nothing is revoked. */
+/** Revokes a lease after showing the keys that this deletes. If it has other keys by then, nothing is revoked, and it shows those. */
 import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import { v3Write } from "../../api.ts";
 import { bytesOf, shown } from "../../key-value.ts";
 import { token } from "../../state.ts";
@@ -8,11 +9,12 @@ import { insteadOf } from "../failure.tsx";
 import { readLeaseStatus } from "./lease-countdown.tsx";
 import { Name } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
+import { Paged } from "../paged.tsx";
 import { usePoll } from "../poll.ts";
 import { counted } from "../units.ts";
 
-/** Names listed in the dialog. */
-const SHOWN_MAX = 10;
+/** Names per page. */
+const ROWS = 10;
 
 interface EndLeaseProps {
   /** Decimal ID. */
@@ -37,13 +39,16 @@ export function EndLease({ trigger, title, ...ending }: EndLeaseProps) {
 
 function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps, "trigger" | "title"> & { readonly close: () => void }) {
   const polled = usePoll((signal) => readLeaseStatus(id, signal), Infinity, id);
+  const [later, setLater] = useState<readonly string[] | undefined>(undefined);
   const { value: status } = polled;
   if (status === undefined) return insteadOf(polled, "the lease") ?? null;
-  const { keys } = status;
+  const first = new Set(status.keys);
+  const keys = (later ?? status.keys).toSorted((a, b) => Number(first.has(a)) - Number(first.has(b)));
   const unless = async (): Promise<string | undefined> => {
     const now = await readLeaseStatus(id, AbortSignal.timeout(10_000));
     if (now.keys.toSorted().join() === keys.toSorted().join()) return undefined;
-    return `the lease now has ${counted(now.keys.length, "key")}`;
+    setLater(now.keys);
+    return `the lease now has ${counted(now.keys.length, "key")}, as listed above`;
   };
   return (
     <>
@@ -52,14 +57,17 @@ function Ending({ id, label, done, onDone, children, close }: Omit<EndLeaseProps
         {keys.length > 0 && token.value !== "" && " (Keys that you may not read are not listed.)"}
       </p>
       {keys.length > 0 && (
-        <ul class="mono names">
-          {keys.slice(0, SHOWN_MAX).map((key) => (
-            <li key={key}>
-              <Name text={shown(bytesOf(key))} />
-            </li>
-          ))}
-          {keys.length > SHOWN_MAX && <li>and {counted(keys.length - SHOWN_MAX, "more", "more")}</li>}
-        </ul>
+        <Paged items={keys} what="key" rows={ROWS}>
+          {(page) => (
+            <ul class="mono names">
+              {page.map((key) => (
+                <li key={key}>
+                  <Name text={shown(bytesOf(key))} /> {!first.has(key) && <span class="tag warn">new</span>}
+                </li>
+              ))}
+            </ul>
+          )}
+        </Paged>
       )}
       <p>{children}</p>
       <div class="bar">

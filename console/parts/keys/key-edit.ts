@@ -4,7 +4,8 @@ import { keySegment, shown } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { type Draft, drafts, setDraft } from "../editor/drafts.ts";
 import { type EditedText, isSameText } from "../editor/long-text.ts";
-import { type EditableValue, MISSING, type StoredValue, type ValueAtRevision } from "./stored-value.ts";
+import { type EditableValue, inOtherForm } from "./editable-value.ts";
+import { MISSING, type StoredValue, type ValueAtRevision } from "./stored-value.ts";
 
 export interface KeyEdit {
   /** `conflict`: someone else has changed or deleted the key since editing began. */
@@ -15,6 +16,9 @@ export interface KeyEdit {
   readonly base: string;
   /** Changes the text. A conflict remains. */
   readonly type: (text: EditedText) => void;
+  readonly setTtl: (ttl: string) => void;
+  /** Shows the same bytes as base64 instead of text, or the reverse. @throws Error if that is impossible */
+  readonly switchForm: () => void;
   /** Makes a value the replacement of the current one, which resolves a conflict. */
   readonly replaceCurrent: (value: EditableValue) => void;
   readonly discard: () => void;
@@ -35,12 +39,18 @@ export function editOf(name: Bytes, stored: StoredValue): KeyEdit {
     value,
     base,
     type: (text) => change({ ...value, text }, base),
-    replaceCurrent: (next) => change(next, current.revision),
+    setTtl: (ttl) => change({ ...value, ttl }, base),
+    switchForm: () => {
+      const other = inOtherForm(value);
+      stored.setForm(other.form);
+      if (draft !== undefined) change(other, base);
+    },
+    replaceCurrent: (next) => change({ ...next, ttl: value.ttl ?? "" }, current.revision),
     discard: () => setDraft(path, undefined),
     onSaved: (revision) => {
       stored.onSaved(value, revision);
       const newest = drafts.value.get(path);
-      const isEditedSinceSave = newest !== undefined && newest.text !== value.text;
+      const isEditedSinceSave = newest !== undefined && (newest.text !== value.text || newest.ttl !== value.ttl);
       setDraft(path, isEditedSinceSave ? { ...newest, base: revision } : undefined);
     },
   };
@@ -54,5 +64,6 @@ function stateOf(draft: Draft | undefined, current: ValueAtRevision): KeyEdit["s
 function isStoredAlready(value: EditableValue, current: ValueAtRevision): boolean {
   // Saving even an empty value creates the key.
   if (current.revision === MISSING) return false;
-  return isSameText(value.text, current.text) && value.form === current.form && value.stored === current.stored;
+  const isSameValue = isSameText(value.text, current.text) && value.form === current.form && value.stored === current.stored;
+  return isSameValue && value.contentType === current.contentType && (value.ttl ?? "") === "";
 }

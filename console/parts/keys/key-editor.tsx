@@ -2,9 +2,9 @@
  * The page of a key: edit its value, see the changes before saving, its history and its lease. A save succeeds only if the key still has
  * the revision at which editing began. Otherwise, the page shows both values and the user chooses one.
  */
-import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { type ApiCall, writeIfUnchanged } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, base64Of, shown } from "../../key-value.ts";
+import { type Bytes, EMPTY } from "../../../core/bytes/bytes.ts";
+import type { ApiCall } from "../../api.ts";
+import { shown } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { Action, AsCurl, Confirm } from "../action.tsx";
 import { CodeField } from "../code.tsx";
@@ -12,16 +12,19 @@ import { Changes } from "../editor/difference.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { FormatButton } from "../editor/format-button.tsx";
 import { HexDump } from "../editor/hex-dump.tsx";
+import { editableOf, messageOf } from "./editable-value.ts";
 import { type KeyEdit, editOf } from "./key-edit.ts";
 import { KeyHistory } from "./key-history.tsx";
+import { KeyOptions } from "./key-options.tsx";
 import { KeyPath } from "./key-path.tsx";
+import { type KeyVersion, changeCall, readCall } from "./key-version.ts";
 import { LeaseCountdown, LeaseLink } from "./lease-countdown.tsx";
 import { inField } from "../editor/line-breaks.ts";
 import { LONG } from "../editor/long-text.ts";
 import { Merge } from "../editor/merge-dialog.tsx";
 import { inText } from "../name.tsx";
 import { saveFile } from "../save-file.ts";
-import { MISSING, type StoredValue, type ValueAtRevision, base64ToSave, editableOf, readCall, useStoredValue } from "./stored-value.ts";
+import { MISSING, type StoredValue, type ValueAtRevision, useStoredValue } from "./stored-value.ts";
 import { size } from "../units.ts";
 
 export function KeyEditor({ name }: { readonly name: Bytes }) {
@@ -43,7 +46,8 @@ interface EditorProps {
 }
 
 function Editor({ name, stored, error }: EditorProps) {
-  const { kv, bytes, current, asOf } = stored;
+  const { kv, current, asOf } = stored;
+  const bytes = kv?.value ?? EMPTY;
   const edit = editOf(name, stored);
   const { form, text } = edit.value;
   const isBinary = form === "base64";
@@ -60,10 +64,11 @@ function Editor({ name, stored, error }: EditorProps) {
         </span>
       </div>
       {error !== undefined && <Failure error={error} />}
-      <Metadata kv={kv} bytes={bytes.length} />
+      <Metadata kv={kv} />
       {edit.state === "conflict" && <Conflict edit={edit} theirs={current} isDeleted={kv === null} />}
-      {isBinary && !isEdited && <HexDump bytes={bytes} />}
+      {isBinary && !isEdited && kv !== null && <HexDump bytes={bytes} />}
       <CodeField label={isBinary ? "Value (binary, as base64)" : "Value"} text={text} onText={edit.type} readOnly={isReadOnly} />
+      {!isReadOnly && <KeyOptions edit={edit} current={current} />}
       {!isReadOnly && (
         <div class="bar">
           <Save name={name} edit={edit} />
@@ -109,17 +114,17 @@ function Conflict({ edit, theirs, isDeleted }: ConflictProps) {
   );
 }
 
-function Metadata({ kv, bytes }: { readonly kv: KeyValueMessage | null; readonly bytes: number }) {
+function Metadata({ kv }: { readonly kv: KeyVersion | null }) {
   if (kv === null) return <Nothing>This key does not exist. Saving a value creates it.</Nothing>;
   return (
     <dl class="line">
       <div>
         <dt>Changed at revision</dt>
-        <dd data-revision={kv.mod_revision}>{kv.mod_revision}</dd>
+        <dd data-revision={kv.modRevision}>{kv.modRevision}</dd>
       </div>
       <div>
         <dt>Created at revision</dt>
-        <dd>{kv.create_revision}</dd>
+        <dd>{kv.createRevision}</dd>
       </div>
       <div>
         <dt>Version</dt>
@@ -127,8 +132,14 @@ function Metadata({ kv, bytes }: { readonly kv: KeyValueMessage | null; readonly
       </div>
       <div>
         <dt>Size</dt>
-        <dd>{size(bytes)}</dd>
+        <dd>{size(kv.value.length)}</dd>
       </div>
+      {kv.contentType !== undefined && (
+        <div>
+          <dt>Content type</dt>
+          <dd>{kv.contentType}</dd>
+        </div>
+      )}
       {kv.lease !== undefined && (
         <>
           <div>
@@ -149,18 +160,18 @@ function Metadata({ kv, bytes }: { readonly kv: KeyValueMessage | null; readonly
   );
 }
 
-/** Saves only if the key is unchanged since editing began. Keeps the key's lease. */
+/** Saves only if the key is unchanged since editing began. Keeps the key's lease, unless a time to live was entered. */
 function Save({ name, edit: { state, value, base, onSaved } }: { readonly name: Bytes; readonly edit: KeyEdit }) {
-  const key = base64Of(name);
-  const call = (): ApiCall =>
-    writeIfUnchanged(key, base, { request_put: { key, value: base64ToSave(value), ...(base === MISSING ? {} : { ignore_lease: true }) } });
+  const { contentType, ttl = "" } = value;
+  const lifetime = ttl === "" ? { keepLease: base !== MISSING } : { ttl };
+  const call = (): ApiCall => changeCall(name, base, { op: "put", value: messageOf(value), contentType, ...lifetime });
   return (
     <Action
       label="Save"
       call={value.text.length > LONG ? call : call()}
       done={`Saved ${inText(shown(name))}.`}
       disabled={state !== "edited"}
-      onDone={(reply) => onSaved((reply as RangeMessage).header.revision)}
+      onDone={(reply) => onSaved(String((reply as { readonly revision: number }).revision))}
     />
   );
 }
@@ -176,13 +187,12 @@ function Download({ name, bytes }: { readonly name: Bytes; readonly bytes: Bytes
 }
 
 function Delete({ name, base }: { readonly name: Bytes; readonly base: string }) {
-  const key = base64Of(name);
   return (
     <Confirm
       trigger="Delete …"
       title={`Delete ${inText(shown(name))}?`}
       label="Delete"
-      call={writeIfUnchanged(key, base, { request_delete_range: { key } })}
+      call={changeCall(name, base, { op: "delete" })}
       done={`Deleted ${inText(shown(name))}.`}
     >
       The key will no longer exist for clients. You can restore it on this page until the next compaction.

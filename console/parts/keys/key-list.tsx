@@ -1,17 +1,20 @@
 /** Keys under a prefix, one page at a time, as a list or as folders. Updated as keys change. */
 import { isQuorateError } from "../../../core/errors.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { v3Read } from "../../api.ts";
-import { type KeyValueMessage, bytesOf, keyAt, keySegment, rangeUnder, shown } from "../../key-value.ts";
+import { shellWord } from "../../../core/shell-word.ts";
+import { plainTextOf } from "../../../core/values/text.ts";
+import { asCurl, v3Read } from "../../api.ts";
+import { type KeyValueMessage, bytesOf, keyAt, keySegment, shown } from "../../key-value.ts";
 import { Link, goTo, goToPartBefore, currentRoute } from "../../router.tsx";
-import { AsCurl } from "../action.tsx";
+import { CopyCurl } from "../action.tsx";
 import { useLive } from "./changes.ts";
 import { Empty, Failure, insteadOf } from "../failure.tsx";
 import { Icon } from "../icon.tsx";
 import { ROWS, type Row, countsOf, isFolder, pageOf } from "./key-page.ts";
 import { KeyPath } from "./key-path.tsx";
 import { LeaseLink } from "./lease-countdown.tsx";
-import { ReadableKeys } from "./readable-keys.tsx";
+import { areAllUnder, rangeMessage, under } from "./ranges.ts";
+import { OnlyReadable, ReadableKeys } from "./readable-keys.tsx";
 import { Name } from "../name.tsx";
 import { type Column, Table } from "../table.tsx";
 import { counted } from "../units.ts";
@@ -25,6 +28,8 @@ export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly i
   const polled = useLive({ prefix }, load, { key: from ?? "" });
   const { value: page, error } = polled;
   const start = `keys/${isTree ? "tree" : "list"}/${keySegment(prefix)}`;
+  const ranges = page?.ranges ?? [under(prefix)];
+  const commands = ranges.map((range) => asCurl(v3Read("kv/range", { ...rangeMessage(range), keys_only: true, limit: ROWS })));
   return (
     <>
       <div class="bar">
@@ -32,18 +37,17 @@ export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly i
         <span class="apart">
           {page !== undefined && (
             <span class="nothing">
-              {counted(Number(page.count), "key")} {from === null ? "" : "from here"}
+              {counted(page.count, "key")} {from === null ? "" : "from here"}
             </span>
           )}
-          <AsCurl call={v3Read("kv/range", { ...rangeUnder(prefix), keys_only: true, limit: ROWS })} />
+          <CopyCurl command={commands.join("\n")} />
         </span>
       </div>
       {page === undefined ? insteadOf(polled, "keys") : error !== undefined && <Failure error={error} />}
       {isQuorateError(error) && error.reason === "permissionDenied" && <ReadableKeys />}
-      {page?.rows.length === 0 && (
-        <Empty example={`quorate put ${shown(prefix)}greeting hello`}>
-          There are no keys {prefix === "" ? "yet" : "with this prefix"}.
-        </Empty>
+      <OnlyReadable prefix={prefix} />
+      {page?.rows.length === 0 && areAllUnder(ranges, prefix) && from === null && (
+        <Empty example={putExample(prefix)}>There are no keys {prefix === "" ? "yet" : "with this prefix"}.</Empty>
       )}
       {page !== undefined && page.rows.length > 0 && <Rows {...page} prefix={prefix} isTree={isTree} />}
       {page !== undefined && (from !== null || page.next !== null) && (
@@ -61,6 +65,13 @@ export function KeyList({ prefix, isTree }: { readonly prefix: Bytes; readonly i
       )}
     </>
   );
+}
+
+/** A command that creates a key with a prefix, or without it if a command line cannot hold the prefix. */
+function putExample(prefix: Bytes): string {
+  const text = plainTextOf(prefix) ?? "";
+  const key = `${/\p{Cc}/u.test(text) ? "" : text}greeting`;
+  return `quorate put ${key.startsWith("-") ? "-- " : ""}${shellWord(key)} hello`;
 }
 
 const KEY_COLUMNS: readonly Column[] = ["Key", { number: "Version" }, { number: "Changed at revision" }, "Lease"];

@@ -1,10 +1,14 @@
-/** One page of the keys under a prefix, as a list or as folders separated by slashes. The contents of folders are not read. */
-import { type Bytes, prefixEnd } from "../../../core/bytes/bytes.ts";
+/** One page of the readable keys under a prefix, as a list or as folders separated by slashes. The contents of folders are not read. */
+import { type Bytes, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
 import { v3Read, send } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, rangeUnder } from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, bytesOf } from "../../key-value.ts";
+import { type Range, rangeMessage, rangesFrom } from "./ranges.ts";
+import { readableUnder } from "./readable-ranges.ts";
 
-/** Rows per page. The keys in folders are counted in one transaction, which may have up to 128 operations. */
+/** Rows per page. */
 export const ROWS = 100;
+/** Operations per transaction. The store allows 128. */
+const OPERATIONS_MAX = 100;
 
 export interface Folder {
   readonly folder: Bytes;
@@ -16,7 +20,10 @@ export interface Page {
   readonly rows: readonly Row[];
   /** First key of the next page. null: this is the last page. */
   readonly next: Bytes | null;
-  readonly count: string;
+  /** Number of keys on this and the later pages. */
+  readonly count: number;
+  /** The parts of the prefix that the user may read. */
+  readonly ranges: readonly Range[];
   /** Revision of the first read. */
   readonly asOf: number;
 }
@@ -25,38 +32,53 @@ export const isFolder = (row: Row): row is Folder => "folder" in row;
 
 /** @param from first key of the page. null: start of the prefix @param revision of an earlier state. 0: the current one */
 export async function pageOf(prefix: Bytes, from: Bytes | null, isTree: boolean, signal: AbortSignal, revision = 0): Promise<Page> {
-  const whole = rangeUnder(prefix);
+  const ranges = await readableUnder(prefix);
+  const wanted = from === null ? ranges : rangesFrom(ranges, from);
+  const { counts, asOf } = await countKeys(wanted, signal, revision);
+  const page = { ranges, asOf, count: sumOf(counts) };
   const isInFolder = prefix === "" || prefix.endsWith("/"); // otherwise the prefix ends within a name
   const rows: Row[] = [];
-  let key = from === null ? whole.key : base64Of(from);
-  let [count, asOf] = ["", 0];
-  for (;;) {
-    const reply = await send<RangeMessage>(v3Read("kv/range", { ...whole, key, limit: ROWS, keys_only: true, revision }), signal);
-    if (count === "") [count, asOf] = [reply.count ?? "0", Number(reply.header.revision)];
-    let behind: Bytes | null = null; // end of the current folder
-    for (const kv of reply.kvs ?? []) {
+  let behind = "" as Bytes; // end of the last row
+  let rest = wanted.filter((_, at) => counts[at] !== 0);
+  while (rest[0] !== undefined) {
+    const request = { ...rangeMessage(rest[0]), limit: ROWS + 1, keys_only: true, revision };
+    const { kvs = [], more = false } = await send<RangeMessage>(v3Read("kv/range", request), signal);
+    for (const kv of kvs) {
       const name = bytesOf(kv.key);
-      if (behind !== null && name < behind) continue;
+      if (name < behind) continue;
+      if (rows.length === ROWS) return { ...page, rows, next: behind };
       const slash = isTree ? name.indexOf("/", prefix.length + (isInFolder && name.charAt(prefix.length) === "/" ? 1 : 0)) : -1;
-      behind = slash < 0 ? null : prefixEnd(name.slice(0, slash + 1) as Bytes);
-      rows.push(slash < 0 ? { kv } : { folder: name.slice(0, slash + 1) as Bytes });
-      if (rows.length === ROWS) return { rows, next: behind ?? ((name + "\0") as Bytes), count, asOf };
+      const folder = name.slice(0, slash + 1) as Bytes;
+      behind = slash < 0 ? successor(name) : prefixEnd(folder);
+      rows.push(slash < 0 ? { kv } : { folder });
     }
-    const last = reply.kvs?.at(-1);
-    if (reply.more !== true || last === undefined) return { rows, next: null, count, asOf };
-    key = base64Of(behind ?? ((bytesOf(last.key) + "\0") as Bytes)); // skips the rest of the folder
+    rest = rangesFrom(rest.slice(more ? 0 : 1), behind); // skips the rest of a folder
   }
+  return { ...page, rows, next: null };
 }
 
-interface CountsMessage {
-  readonly responses?: readonly { readonly response_range?: { readonly count?: string } }[];
-}
-
-/** Number of keys in each folder of a page. */
+/** Number of readable keys in each folder of a page. */
 export async function countsOf(rows: readonly Row[], signal: AbortSignal, revision = 0): Promise<ReadonlyMap<Bytes, number>> {
   const folders = rows.filter(isFolder).map(({ folder }) => folder);
   if (folders.length === 0) return new Map();
-  const success = folders.map((folder) => ({ request_range: { ...rangeUnder(folder), count_only: true, revision } }));
-  const { responses = [] } = await send<CountsMessage>(v3Read("kv/txn", { success }), signal);
-  return new Map(folders.map((folder, at) => [folder, Number(responses[at]?.response_range?.count ?? 0)]));
+  const ranges = await Promise.all(folders.map(readableUnder));
+  const { counts } = await countKeys(ranges.flat(), signal, revision);
+  return new Map(folders.map((folder, at) => [folder, sumOf(counts.splice(0, ranges[at]!.length))]));
 }
+
+interface CountsMessage extends Pick<RangeMessage, "header"> {
+  readonly responses?: readonly { readonly response_range?: { readonly count?: string } }[];
+}
+
+/** @returns the number of keys in each range, and the revision of the first read */
+async function countKeys(ranges: readonly Range[], signal: AbortSignal, revision: number): Promise<{ counts: number[]; asOf: number }> {
+  const success = ranges
+    .slice(0, OPERATIONS_MAX)
+    .map((range) => ({ request_range: { ...rangeMessage(range), count_only: true, revision } }));
+  const { header, responses = [] } = await send<CountsMessage>(v3Read("kv/txn", { success }), signal);
+  const counts = responses.map(({ response_range }) => Number(response_range?.count ?? 0));
+  if (ranges.length > OPERATIONS_MAX) counts.push(...(await countKeys(ranges.slice(OPERATIONS_MAX), signal, revision)).counts);
+  return { counts, asOf: Number(header.revision) };
+}
+
+const sumOf = (counts: readonly number[]): number => counts.reduce((sum, count) => sum + count, 0);

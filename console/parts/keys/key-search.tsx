@@ -1,27 +1,23 @@
-/** Full-text search in all keys and, optionally, their values. Reads every key, page by page, until it has found enough. */
-import { useEffect, useState } from "preact/hooks";
-import type { Bytes } from "../../../core/bytes/bytes.ts";
+/** Full-text search in all readable keys and, optionally, their values. Reads page by page until it has found enough. */
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type Bytes, EMPTY } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { v3Read, send } from "../../api.ts";
-import {
-  type KeyValueMessage,
-  type RangeMessage,
-  base64Of,
-  bytesOf,
-  partOf,
-  nameSegment,
-  keySegment,
-  rangeUnder,
-  shown,
-} from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, bytesOf, partOf, nameSegment, keySegment, shown } from "../../key-value.ts";
 import { Link, goTo, currentRoute } from "../../router.tsx";
 import { Failure, Nothing } from "../failure.tsx";
 import { Name } from "../name.tsx";
+import { Paged } from "../paged.tsx";
 import { Table } from "../table.tsx";
 import { counted } from "../units.ts";
+import { type Range, rangeMessage, rangesAfter } from "./ranges.ts";
+import { OnlyReadable } from "./readable-keys.tsx";
+import { readableUnder } from "./readable-ranges.ts";
+import { token } from "../../state.ts";
 
 const PAGE = 1_000;
-const FOUND_MAX = 200;
+/** The search pauses when it has found this many further keys. */
+const FOUND_ENOUGH = 200;
 
 /** Bytes of a value shown before and after a match. */
 const AROUND = 60;
@@ -35,25 +31,35 @@ interface Found {
 interface Search {
   readonly found: readonly Found[];
   readonly scanned: number;
-  readonly isOver: boolean;
+  /** The keys that are still to be read. undefined: all. */
+  readonly rest?: readonly Range[];
+  /** All pages are read at the same revision, so that no key is missed or found twice. 0: none has been read. */
+  readonly revision: string;
+  readonly isRunning: boolean;
   readonly error?: unknown;
 }
 
-const INITIAL: Search = { found: [], scanned: 0, isOver: false };
+const INITIAL: Search = { found: [], scanned: 0, revision: "0", isRunning: true };
 
 export function KeySearch({ text }: { readonly text: string }) {
   const isInValues = currentRoute().query.has("values");
   const [typed, setTyped] = useState(text);
   const [search, setSearch] = useState<Search>(INITIAL);
+  const over = useRef(new AbortController());
   const go = (inValues: boolean): void => goTo(`keys/search/${nameSegment(typed)}${inValues ? "?values" : ""}`);
   useEffect(() => setTyped(text), [text]); // restores the text after going back
+  const run = (from: Search): void => {
+    setSearch({ ...from, isRunning: true });
+    void scan(from, finderOf(text), isInValues, over.current.signal, setSearch);
+  };
   useEffect(() => {
-    if (text === "") return;
-    const over = new AbortController();
-    setSearch(INITIAL);
-    void scan(text, isInValues, over.signal, setSearch);
-    return () => over.abort();
-  }, [text, isInValues]);
+    over.current = new AbortController();
+    if (text === "") setSearch(INITIAL);
+    else run(INITIAL);
+    return () => over.current.abort();
+  }, [text, isInValues, token.value]);
+  const isComplete = search.rest?.length === 0;
+  const isPaused = !isComplete && !search.isRunning && search.error === undefined;
   return (
     <>
       <form
@@ -80,27 +86,31 @@ export function KeySearch({ text }: { readonly text: string }) {
       {text !== "" && (
         <p class="nothing" role="status">
           {counted(search.found.length, "match", "matches")} in {counted(search.scanned, "key")}
-          {search.isOver ? "" : " so far"}
-          {search.found.length === FOUND_MAX ? "; there may be more" : ""}
+          {isComplete ? "" : " so far"}
         </p>
       )}
       {text === "" && <Nothing>Finds keys that contain the text. Upper-case letters make the search case-sensitive.</Nothing>}
+      <OnlyReadable />
       {search.found.length > 0 && (
-        <Table label="Search results" columns={["Key", "In the value", { number: "Changed at revision" }]}>
-          {search.found.map(({ kv, at }) => (
-            <tr key={kv.key} data-key={shown(bytesOf(kv.key))}>
-              <th scope="row" class="mono long">
-                <Link to={`keys/key/${keySegment(bytesOf(kv.key))}`}>
-                  <Name text={shown(bytesOf(kv.key))} />
-                </Link>
-              </th>
-              <td class="mono long">
-                {at >= 0 && <Excerpt value={bytesOf(kv.value ?? "")} from={at} to={at + utf8Encode(text).length} />}
-              </td>
-              <td class="number">{kv.mod_revision}</td>
-            </tr>
-          ))}
-        </Table>
+        <Paged items={search.found} what="match" many="matches" onMore={isPaused ? () => run(search) : undefined}>
+          {(page) => (
+            <Table label="Search results" columns={["Key", "In the value", { number: "Changed at revision" }]}>
+              {page.map(({ kv, at }) => (
+                <tr key={kv.key} data-key={shown(bytesOf(kv.key))}>
+                  <th scope="row" class="mono long">
+                    <Link to={`keys/key/${keySegment(bytesOf(kv.key))}`}>
+                      <Name text={shown(bytesOf(kv.key))} />
+                    </Link>
+                  </th>
+                  <td class="mono long">
+                    {at >= 0 && <Excerpt value={bytesOf(kv.value ?? "")} from={at} to={at + utf8Encode(text).length} />}
+                  </td>
+                  <td class="number">{kv.mod_revision}</td>
+                </tr>
+              ))}
+            </Table>
+          )}
+        </Paged>
       )}
     </>
   );
@@ -125,31 +135,31 @@ function finderOf(text: string): (bytes: Bytes) => number {
   return (bytes) => bytes.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase()).indexOf(wanted);
 }
 
-async function scan(text: string, inValues: boolean, signal: AbortSignal, onProgress: (search: Search) => void): Promise<void> {
-  const find = finderOf(text);
-  const whole = rangeUnder("" as Bytes);
-  let { found, scanned } = INITIAL;
+/** Continues a search until it is complete, or has found enough further keys. */
+async function scan(
+  from: Search,
+  find: (bytes: Bytes) => number,
+  inValues: boolean,
+  signal: AbortSignal,
+  onProgress: (search: Search) => void,
+): Promise<void> {
+  let { found, scanned, revision } = from;
   try {
-    // All pages are read at the same revision, so that no key is missed or found twice.
-    for (let [key, revision, more] = [whole.key, "0", true]; more && found.length < FOUND_MAX;) {
-      const reply: RangeMessage = await send<RangeMessage>(
-        v3Read("kv/range", { ...whole, key, limit: PAGE, keys_only: !inValues, revision }),
-        signal,
-      );
-      if (revision === "0") ({ revision } = reply.header);
-      const kvs = reply.kvs ?? [];
+    let rest = from.rest ?? (await readableUnder(EMPTY));
+    for (let isRunning = true; isRunning;) {
+      const request = { ...rangeMessage(rest[0]!), limit: PAGE, keys_only: !inValues, revision };
+      const { header, kvs = [], more = false } = await send<RangeMessage>(v3Read("kv/range", request), signal);
+      if (revision === "0") ({ revision } = header);
       const here = kvs
         .map((kv): Found => ({ kv, at: inValues ? find(bytesOf(kv.value ?? "")) : -1 }))
         .filter(({ kv, at }) => at >= 0 || find(bytesOf(kv.key)) >= 0);
-      found = [...found, ...here].slice(0, FOUND_MAX);
+      found = [...found, ...here];
       scanned += kvs.length;
-      more = reply.more === true;
-      const last = kvs.at(-1);
-      if (last !== undefined) key = base64Of((bytesOf(last.key) + "\0") as Bytes);
-      onProgress({ found, scanned, isOver: false });
+      rest = more ? rangesAfter(rest, bytesOf(kvs.at(-1)!.key)) : rest.slice(1);
+      isRunning = rest.length > 0 && found.length < from.found.length + FOUND_ENOUGH;
+      onProgress({ found, scanned, rest, revision, isRunning });
     }
-    onProgress({ found, scanned, isOver: true });
   } catch (error) {
-    if (!signal.aborted) onProgress({ found, scanned, isOver: true, error });
+    if (!signal.aborted) onProgress({ found, scanned, revision, isRunning: false, error });
   }
 }

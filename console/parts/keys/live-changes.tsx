@@ -5,9 +5,10 @@ import type { WatchBatch } from "../../../core/recipes/client-port.ts";
 import { partOf, keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { token } from "../../state.ts";
-import { follow } from "./changes.ts";
+import { followReadable } from "./changes.ts";
 import { Failure, Nothing } from "../failure.tsx";
 import { KeyPath } from "./key-path.tsx";
+import { OnlyReadable } from "./readable-keys.tsx";
 import { Name } from "../name.tsx";
 import { Table } from "../table.tsx";
 
@@ -20,8 +21,8 @@ interface Seen {
   /** Increases with each change. */
   readonly id: number;
   readonly at: string;
-  /** null: the connection was lost, so changes may be missing. */
-  readonly event: WatchBatch["events"][number] | null;
+  /** A change, or a text that says why some are missing. */
+  readonly event: WatchBatch["events"][number] | string;
 }
 
 export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
@@ -29,44 +30,54 @@ export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
   const [isPaused, setPaused] = useState(false);
   const [error, setError] = useState<unknown>(undefined);
   const bearer = token.value;
+  const add = (events: readonly Seen["event"][]): void => {
+    const at = new Date().toLocaleTimeString("en-GB");
+    setSeen((before) => {
+      const last = before[0]?.id ?? 0;
+      return [...events.map((event, n) => ({ id: last + n + 1, at, event })).toReversed(), ...before].slice(0, CHANGES_MAX);
+    });
+  };
   useEffect(() => {
     if (isPaused) return;
-    let last = 0;
-    const add = (events: readonly Seen["event"][]): void => {
-      const at = new Date().toLocaleTimeString("en-GB");
-      setSeen((before) => {
-        last = Math.max(last, before[0]?.id ?? 0);
-        return [...events.map((event) => ({ id: ++last, at, event })).toReversed(), ...before].slice(0, CHANGES_MAX);
-      });
-    };
-    return follow(
+    return followReadable(
       { prefix },
       ({ events }) => add(events),
-      () => add([null]),
+      () => add(["The connection was lost. Some changes may be missing here."]),
       undefined,
       setError,
     );
   }, [prefix, isPaused, bearer]);
+  const togglePause = (): void => {
+    if (isPaused) add(["Changes during the pause are missing here."]);
+    setPaused(!isPaused);
+  };
   return (
     <>
       <KeyPath name={prefix} form="live" />
       <div class="bar">
-        <button onClick={() => setPaused(!isPaused)}>{isPaused ? "Resume" : "Pause"}</button>
+        <button onClick={togglePause}>{isPaused ? "Resume" : "Pause"}</button>
         <button disabled={seen.length === 0} onClick={() => setSeen([])}>
           Clear
         </button>
       </div>
       {error !== undefined && !isPaused && <Failure error={error} />}
+      <OnlyReadable prefix={prefix} />
+      {(seen[0]?.id ?? 0) > CHANGES_MAX && (
+        <Nothing>
+          Only the latest {CHANGES_MAX} changes are listed. See the <Link to={`past/changes/${keySegment(prefix)}`}>time machine</Link> for
+          earlier ones.
+        </Nothing>
+      )}
       {seen.length === 0 ? (
         (error === undefined || isPaused) && <Nothing>{isPaused ? "Paused." : "Waiting for the next change …"}</Nothing>
       ) : (
         <Table label="Changes" columns={["Time", "Event", "Key", { number: "Revision" }, "Value"]}>
           {seen.map(({ id, at, event }) => (
-            <tr key={id} data-change={event === null ? "gap" : shown(event.kv.key)}>
+            <tr key={id} data-change={typeof event === "string" ? "gap" : shown(event.kv.key)}>
               <td>{at}</td>
-              {event === null ? (
+              {typeof event === "string" ? (
                 <td colSpan={4} class="nothing">
-                  The connection was lost. Some changes may be missing here.
+                  {event}
                 </td>
               ) : (
                 <>
@@ -79,9 +90,7 @@ export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
                     </Link>
                   </td>
                   <td class="number">{event.kv.modRevision}</td>
-                  <td class="mono long">
-                    <Name text={event.type === "delete" ? "" : excerptOf(event.kv.value)} />
-                  </td>
+                  <td class="mono long">{event.type === "put" && <Excerpt kv={event.kv} />}</td>
                 </>
               )}
             </tr>
@@ -92,7 +101,8 @@ export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
   );
 }
 
-function excerptOf(value: Bytes): string {
+function Excerpt({ kv: { key, value, modRevision } }: Pick<WatchBatch["events"][number], "kv">) {
   // Cut before decoding, because a value may have a megabyte.
-  return `${shown(partOf(value, 0, SHOWN_MAX))}${value.length > SHOWN_MAX ? " …" : ""}`;
+  const start = <Name text={shown(partOf(value, 0, SHOWN_MAX))} />;
+  return value.length > SHOWN_MAX ? <Link to={`past/key/${keySegment(key)}?at=${modRevision}`}>{start} …</Link> : start;
 }

@@ -2,14 +2,14 @@
  * The key ranges that a restricted user may read. Pages show these instead of an error, and are hidden if there are none. The server still
  * authorises every request.
  */
-import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../../../core/bytes/bytes.ts";
+import { type Bytes, EMPTY, ZERO, successor } from "../../../core/bytes/bytes.ts";
 import { type Entry, entriesIn, parseEntry, readableRangesOf } from "../../../client/tokens/entries.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { v3Read, send } from "../../api.ts";
 import { bytesOf, rangeUnder } from "../../key-value.ts";
 import { token, user } from "../../state.ts";
 import { type Permission, entryOf } from "../auth/permission.ts";
-import { type Range, disjoint } from "./ranges.ts";
+import { type Range, disjoint, under } from "./ranges.ts";
 
 const ALL: Range = { key: ZERO, end: ZERO };
 
@@ -48,12 +48,9 @@ async function findRanges(): Promise<readonly Range[]> {
 const rangeOf = (key: Bytes, end: Bytes): Range => ({ key, end: end === EMPTY ? successor(key) : end });
 
 /** Users may always read their own roles. @throws QuorateError */
-export async function ownPermissions(signal?: AbortSignal): Promise<readonly Permission[]> {
-  if (user.value === "") return [];
-  const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(v3Read("auth/user/get", { name: user.value }), signal);
-  const all = await Promise.all(
-    roles.map((role) => send<{ readonly perm?: readonly Permission[] }>(v3Read("auth/role/get", { role }), signal)),
-  );
+async function ownPermissions(): Promise<readonly Permission[]> {
+  const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(v3Read("auth/user/get", { name: user.value }));
+  const all = await Promise.all(roles.map((role) => send<{ readonly perm?: readonly Permission[] }>(v3Read("auth/role/get", { role }))));
   return all.flatMap(({ perm = [] }) => perm);
 }
 
@@ -66,8 +63,6 @@ async function scopeOf(text: string): Promise<readonly Range[]> {
 }
 
 const rangesOfEntries = (entries: readonly Entry[]): Range[] => entries.flatMap(readableRangesOf).map(({ key, end }) => rangeOf(key, end));
-
-const under = (prefix: Bytes): Range => ({ key: prefix || ZERO, end: prefixEnd(prefix) });
 
 /**
  * The readable ranges under a prefix.

@@ -1,26 +1,25 @@
 /**
- * Restores keys to an earlier revision in one transaction. The dialog previews the changes; the restore fails if one of the keys has
- * changed since.
+ * Restores keys to an earlier revision. The dialog lists all changes. If one of the keys has changed since, nothing is restored, and the
+ * dialog shows the new list.
  */
-import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { bytesMessage, bytesOf } from "../../../client/wire/v1-messages.ts";
+import { useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { type ApiCall, send } from "../../api.ts";
-import { shown } from "../../key-value.ts";
+import { keySegment, shown } from "../../key-value.ts";
+import { Link } from "../../router.tsx";
 import { Action } from "../action.tsx";
-import { Difference } from "../editor/difference.tsx";
 import { Nothing, insteadOf } from "../failure.tsx";
-import { Name } from "../name.tsx";
+import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
-import { type Change, type Wanted, changesIn, diffCall } from "../history/past.ts";
+import { KeyDifference } from "../history/key-difference.tsx";
+import type { Span, Wanted } from "../history/past.ts";
+import { type Plan, type Step, changedBetween, isDue, planOf, undoCall } from "../history/undo-plan.ts";
+import { Paged } from "../paged.tsx";
 import { usePoll } from "../poll.ts";
 import { counted } from "../units.ts";
 
-/** Keys listed in the dialog, and those whose values are compared there. */
-const LISTED_MAX = 100;
+/** With more keys, their values are compared only on request. */
 const COMPARED_MAX = 10;
-/** Longer values are not compared in the dialog. */
-const COMPARED_BYTES_MAX = 20_000;
+const CHECK_MS = 30_000;
 
 const ACTIONS = {
   write: "write",
@@ -28,8 +27,6 @@ const ACTIONS = {
   keepLeased: "keep, because it belongs to a lease",
   keepRecipe: "keep, because it belongs to a lock, a queue or the like",
 } as const;
-
-type Plan = ReplyOf<"POST /v1/undo">;
 
 interface RestoreKeysProps {
   readonly wanted: Wanted;
@@ -49,45 +46,43 @@ export function RestoreKeys({ what, label = "Bring back …", ...rest }: Restore
   );
 }
 
-function undoCall(wanted: Wanted, since: number, more: object): ApiCall {
-  const keys = "key" in wanted ? { key: bytesMessage(wanted.key) } : { prefix: bytesMessage(wanted.prefix) };
-  return { method: "POST", path: "/v1/undo", body: { ...keys, since, ...more } };
-}
-
 function Planned({ wanted, since, onDone, close }: Omit<RestoreKeysProps, "what" | "label"> & { readonly close: () => void }) {
-  const load = async (signal: AbortSignal) => {
-    const plan = await send<Plan>({ ...undoCall(wanted, since, { dryRun: true }), repeatable: true }, signal);
-    const due = plan.keys.filter(({ action }) => action === "write" || action === "delete");
-    const isSmall = due.length > 0 && plan.keys.length <= COMPARED_MAX;
-    const values = isSmall ? await changesIn(diffCall(wanted, { from: since, to: plan.revision }), signal) : [];
-    return { ...plan, due: due.length, values: new Map(values.map((change) => [change.key, change])) };
-  };
-  const polled = usePoll(load, Infinity, since);
-  const { value: plan } = polled;
+  const polled = usePoll((signal) => planOf(wanted, since, signal), Infinity, since);
+  const [later, setLater] = useState<{ readonly plan: Plan; readonly changed: ReadonlySet<Bytes> } | undefined>(undefined);
+  const plan = later?.plan ?? polled.value;
   if (plan === undefined) return insteadOf(polled, "what would change") ?? null;
-  if (plan.due === 0)
-    return (
-      <Nothing>
-        {plan.keys.length === 0 ? "All is as it was then." : "What has changed belongs to leases, locks or queues, and stays."}
-      </Nothing>
-    );
+  const due = plan.steps.filter(isDue).length;
+  if (due === 0) return <NothingDue steps={plan.steps} />;
+  // The store checks this too, but does not say what has changed.
+  const unless = async (): Promise<string | undefined> => {
+    const signal = AbortSignal.timeout(CHECK_MS);
+    const now = await planOf(wanted, since, signal);
+    const changed = await changedBetween(wanted, plan, now, signal);
+    if (changed[0] === undefined) return undefined;
+    setLater({ plan: now, changed: new Set(changed) });
+    const names = changed.length === 1 ? `${inText(shown(changed[0]))} has` : `${counted(changed.length, "key")} have`;
+    return `${names} changed in the meantime. Check the new list above`;
+  };
+  const isChanged = ({ key }: Step): boolean => later?.changed.has(key) === true;
+  const steps = plan.steps.toSorted((a, b) => Number(isChanged(b)) - Number(isChanged(a)));
+  const span = { from: since, to: plan.revision };
   return (
     <>
-      <p>
-        {counted(plan.due, "key")} {plan.due === 1 ? "becomes" : "become"} as {plan.due === 1 ? "it was" : "they were"} at revision {since},
-        all at once. You can take that back in the same way.
-      </p>
-      <ul class="plan">
-        {plan.keys.slice(0, LISTED_MAX).map(({ key, action }) => (
-          <Planning key={JSON.stringify(key)} name={bytesOf(key)} action={action} change={plan.values.get(bytesOf(key))} />
-        ))}
-      </ul>
-      {plan.keys.length > LISTED_MAX && <Nothing>and {counted(plan.keys.length - LISTED_MAX, "more", "more")}</Nothing>}
+      <Summary plan={plan} since={since} />
+      <Paged key={plan.revision} items={steps} what="key">
+        {(page) => (
+          <ul class="plan">
+            {page.map((step) => (
+              <Planning key={step.key} step={step} span={span} isChanged={isChanged(step)} isCompared={steps.length <= COMPARED_MAX} />
+            ))}
+          </ul>
+        )}
+      </Paged>
       <div class="bar">
         <Action
           label="Bring back"
-          call={undoCall(wanted, since, { revision: plan.revision })}
-          done={`Brought back ${counted(plan.due, "key")}.`}
+          call={{ ...undoCall(wanted, since, { revision: plan.revision }), unless }}
+          done={`Brought back ${counted(due, "key")}.`}
           onDone={() => {
             close();
             onDone?.();
@@ -101,38 +96,62 @@ function Planned({ wanted, since, onDone, close }: Omit<RestoreKeysProps, "what"
   );
 }
 
-const TONES = { write: "good", delete: "bad", keepLeased: "", keepRecipe: "" } as const;
-
-interface PlanningProps {
-  readonly name: Bytes;
-  readonly action: keyof typeof ACTIONS;
-  readonly change: Change | undefined;
-}
-
-function Planning({ name, action, change }: PlanningProps) {
-  const isDue = action === "write" || action === "delete";
-  const isConfig = action === "keepRecipe" && name.startsWith("/quorate/config/");
+function NothingDue({ steps: [first, ...others] }: Pick<Plan, "steps">) {
+  if (first === undefined) return <Nothing>All is as it was then.</Nothing>;
   return (
-    <li>
-      <span class={`tag ${TONES[action]}`}>{isConfig ? "keep: bring it back under Configuration" : ACTIONS[action]}</span>{" "}
-      <span class="mono">
-        <Name text={shown(name)} />
-      </span>
-      {isDue && change !== undefined && <Values before={change.after} after={change.before} title="What changes" />}
-    </li>
+    <Nothing>
+      What has changed belongs to leases, locks or queues, and stays.{" "}
+      {first.action === "keepLeased" && others.length === 0 && (
+        <Link to={`keys/key/${keySegment(first.key)}`}>Restore it with a new time to live</Link>
+      )}
+    </Nothing>
   );
 }
 
-interface ValuesProps {
-  readonly title: string;
-  /** undefined: the key did not exist. */
-  readonly before: Bytes | undefined;
-  readonly after: Bytes | undefined;
+function Summary({ plan: { steps, transactions }, since }: { readonly plan: Plan; readonly since: number }) {
+  const due = steps.filter(isDue).length;
+  const deleted = steps.filter(({ action }) => action === "delete").length;
+  return (
+    <p>
+      {counted(due, "key")} {due === 1 ? "becomes as it was" : "become as they were"} at revision {since},{" "}
+      {transactions === 1 ? "all at once" : `in ${transactions} transactions because of their size. Clients can see the states in between`}.{" "}
+      {deleted > 0 && <strong>This deletes {counted(deleted, "key")} that did not exist then. </strong>}
+      You can take that back in the same way.
+    </p>
+  );
 }
 
-/** The difference between two values, unless they are too long to be read. */
-export function Values({ title, before, after }: ValuesProps) {
-  const longest = Math.max(before?.length ?? 0, after?.length ?? 0);
-  if (longest > COMPARED_BYTES_MAX) return <Nothing>The values are too long to be compared here.</Nothing>;
-  return <Difference title={title} before={shown(before ?? ("" as Bytes))} after={shown(after ?? ("" as Bytes))} />;
+const TONES = { write: "good", delete: "bad", keepLeased: "", keepRecipe: "" } as const;
+
+interface PlanningProps {
+  readonly step: Step;
+  readonly span: Span;
+  /** Whether the key has changed since the previous list. */
+  readonly isChanged: boolean;
+  /** Whether the values are compared without a request. */
+  readonly isCompared: boolean;
+}
+
+function Planning({ step, span, isChanged, isCompared }: PlanningProps) {
+  const { key, action } = step;
+  const [isOpen, setOpen] = useState(isCompared);
+  const isConfig = action === "keepRecipe" && key.startsWith("/quorate/config/");
+  const title = (
+    <>
+      <span class={`tag ${TONES[action]}`}>{isConfig ? "keep: bring it back under Configuration" : ACTIONS[action]}</span>{" "}
+      <span class="mono">
+        <Name text={shown(key)} />
+      </span>{" "}
+      {isChanged && <span class="tag warn">changed in the meantime</span>}
+    </>
+  );
+  if (!isDue(step)) return <li>{title}</li>;
+  return (
+    <li>
+      <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
+        <summary>{title}</summary>
+        {isOpen && <KeyDifference name={key} span={span} isUndo />}
+      </details>
+    </li>
+  );
 }

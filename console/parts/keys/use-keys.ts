@@ -4,8 +4,9 @@ import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
 import { v3Read, send } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, base64Of, bytesOf, rangeUnder } from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, bytesOf } from "../../key-value.ts";
 import { followReadable } from "./changes.ts";
+import { rangeMessage } from "./ranges.ts";
 import { readableUnder } from "./readable-ranges.ts";
 import { type Polled, usePoll } from "../poll.ts";
 
@@ -74,16 +75,19 @@ interface TxnMessage {
 
 async function readKeys(prefixes: readonly string[], signal: AbortSignal): Promise<KeysAt> {
   const ranges = await Promise.all(prefixes.map((prefix) => readableUnder(utf8Encode(prefix))));
-  const success = ranges.flat().map(({ key, end }) => ({ request_range: { key: base64Of(key), range_end: base64Of(end) } }));
+  const success = ranges.flat().map((range) => ({ request_range: rangeMessage(range) }));
   const { header, responses = [] } = await send<TxnMessage>(v3Read("kv/txn", { success }), signal);
   const found = responses.map(({ response_range }) => (response_range?.kvs ?? []).map(storedKey));
   return { revision: header.revision, keys: ranges.map((own) => found.splice(0, own.length).flat()) };
 }
 
-/** All keys with a prefix as they were at a revision. @throws QuorateError */
+/** The readable keys with a prefix as they were at a revision. @throws QuorateError */
 export async function keysAt(prefix: string, revision: number, signal: AbortSignal): Promise<readonly StoredKey[]> {
-  const { kvs = [] } = await send<RangeMessage>(v3Read("kv/range", { ...rangeUnder(utf8Encode(prefix)), revision }), signal);
-  return kvs.map(storedKey);
+  const ranges = await readableUnder(utf8Encode(prefix));
+  const replies = await Promise.all(
+    ranges.map((range) => send<RangeMessage>(v3Read("kv/range", { ...rangeMessage(range), revision }), signal)),
+  );
+  return replies.flatMap(({ kvs = [] }) => kvs.map(storedKey));
 }
 
 function storedKey({ key, value = "", create_revision, mod_revision, lease }: KeyValueMessage): StoredKey {
