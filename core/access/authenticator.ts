@@ -11,7 +11,8 @@
  *
  * Only v3 takes two steps, so that a request with nothing to wait for needs no promise. `callerOf` and `checkRead` are second steps too.
  *
- * A login returns a simple token (simple-tokens.ts), or a signed one if signing keys are configured (signed-tokens.ts).
+ * A login returns a simple token (simple-tokens.ts), or a signed one if signing keys are configured (signed-tokens.ts). The
+ * console exchanges it for a session (session-tokens.ts).
  */
 import { decodeBase64 } from "../bytes/base64.ts";
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
@@ -23,6 +24,7 @@ import type { Credentials } from "./credentials.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 import type { KeyRange } from "../store/command.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
+import { isSessionToken } from "../tokens/scoped-token.ts";
 import type { QueueMeters } from "../flow/queue-meter.ts";
 import { Semaphore } from "../flow/semaphore.ts";
 import { type Audit, AuditedMember } from "./audited-member.ts";
@@ -33,6 +35,7 @@ import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-check
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { RevocationMonitor } from "./revocation-monitor.ts";
 import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
+import { type Session, sessionVerifier } from "./session-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
 import { SimpleTokens, isSimpleToken } from "./simple-tokens.ts";
 import { readOwnerName } from "./token-owners.ts";
@@ -80,11 +83,23 @@ export function hasPassword(request: Pick<Credentials, "header">): boolean {
   return /^basic /i.test(request.header("authorization") ?? "");
 }
 
+function sessionTokenIn(request: Credentials): string | undefined {
+  const token = bareTokenIn(request);
+  return token !== undefined && isSessionToken(token) ? token : undefined;
+}
+
+/** A caller, and the store that has its user. */
+export interface Login {
+  readonly member: Member;
+  readonly caller: Caller;
+}
+
 export class Authenticator {
   readonly #options: AuthenticatorOptions;
   readonly #signed: SignedTokenReader<SignedToken> | null;
   readonly #identities: SignedTokenReader<PlatformIdentity> | null;
   readonly #scoped: ScopedTokenReader;
+  readonly #sessions: SignedTokenReader<Session>;
   readonly #forwarded: ForwardedCallers;
   readonly #simple: SimpleTokens;
   /** Shared by all anonymous requests, which are the majority while authentication is off. */
@@ -104,13 +119,9 @@ export class Authenticator {
     this.#signed = options.signedTokens === undefined ? null : new SignedTokenReader(options.signedTokens);
     this.#identities = options.identities === undefined ? null : new SignedTokenReader(options.identities);
     const revocations = new RevocationMonitor(() => options.member.store);
-    this.#scoped = new ScopedTokenReader({
-      key: () => options.member.store.auth.tokenKey,
-      member: options.member,
-      revocations,
-      wallMs: options.wallMs,
-      caughtUp: () => this.#caughtUp(),
-    });
+    const verifying = { member: options.member, revocations, wallMs: options.wallMs, caughtUp: () => this.#caughtUp() };
+    this.#scoped = new ScopedTokenReader({ ...verifying, key: () => options.member.store.auth.tokenKey });
+    this.#sessions = new SignedTokenReader(sessionVerifier(verifying));
     this.#forwarded = new ForwardedCallers(options.member, options.wallMs, options.audit !== undefined);
     this.#simple = new SimpleTokens(options);
     this.#anonymous = new AuthorisedMember(options.member, ANONYMOUS);
@@ -144,6 +155,8 @@ export class Authenticator {
   #verifyToken(request: Credentials): Promise<void> | undefined {
     const scoped = scopedTokenIn(request);
     if (scoped !== undefined) return this.#scoped.prepare(request, scoped);
+    const session = sessionTokenIn(request);
+    if (session !== undefined) return this.#sessions.prepare(request, session);
     const identity = this.#identityIn(request);
     if (identity !== undefined) return this.#identities!.prepare(request, identity);
     if (this.#signed === null) return this.#awaitToken(request);
@@ -224,6 +237,8 @@ export class Authenticator {
     const byPassword = this.#byPassword.get(request);
     if (byPassword !== undefined) return byPassword;
     if (scopedTokenIn(request) !== undefined) return this.#scoped.callerOf(request);
+    const session = this.#sessions.of(request)?.caller;
+    if (session !== undefined) return session.isCurrent() ? session : REFUSED;
     const identity = this.#identities?.of(request) ?? undefined;
     if (identity !== undefined) return { user: identity.user, identity, ...(identity.scope && { scope: identity.scope }) };
     if (this.#signed !== null) return this.#signed.of(request) ?? { user: null };
@@ -238,7 +253,7 @@ export class Authenticator {
     if (this.#options.member.store.auth.enabled || !(request.isBearer ?? /^bearer /i.test(header))) return false;
     const token = bareTokenIn(request)!;
     const isLoginToken = this.#signed === null ? isSimpleToken(token) : token.split(".").length === 3;
-    return !isLoginToken && !this.#hasUniversalToken(request);
+    return !isLoginToken && !isSessionToken(token) && !this.#hasUniversalToken(request);
   }
 
   /** @throws QuorateError userEmpty, invalidAuthToken, permissionDenied */
@@ -355,6 +370,16 @@ export class Authenticator {
     const token = `${randomToken()}.${member.status().appliedIndex}`;
     await member.propose({ kind: "auth", change: { op: "token", name, token, hash } });
     return token;
+  }
+
+  /** Like `resolveCaller`, but as the store that has the user sees the caller. @throws QuorateError as `resolveCaller` */
+  async loginOf(request: Credentials): Promise<Login> {
+    return { member: this.#options.member, caller: (await this.resolveCaller(request)).caller };
+  }
+
+  /** The stores whose users can sign in here. */
+  get loginStores(): readonly Member[] {
+    return [this.#options.member];
   }
 
   hash(password: string): Promise<string> {

@@ -18,15 +18,17 @@ export interface Caller {
   readonly tokenId?: string;
   /** Set for a derived token: see `derivationOf`. */
   readonly derivation?: string | undefined;
+  /** ID of the session. Unlike `tokenId`, it is not stored with jobs, which outlast the session. */
+  readonly sessionId?: string;
   /** The administrator of the default store who acts as `user` in the namespace of an app. */
   readonly mainUser?: string;
   /** The platform identity that the caller signed in with, if any. */
   readonly identity?: PlatformIdentity;
-  /** Whether the scoped token is still valid. It can expire or be revoked during a long request. */
+  /** Whether the scoped token or the session is still valid. It can expire or be revoked during a long request. */
   readonly isCurrent?: () => boolean;
   /** `formatPermissionsKey` of this caller, if it was computed in advance. */
   readonly permissionsKey?: string;
-  /** Set for a scoped token. */
+  /** Set for a scoped token and a session. */
   readonly onRevoked?: OnRevoked;
   /**
    * Whether the login is still valid after a user change, such as a new password. Only checked while the original request executes, because
@@ -48,9 +50,9 @@ export interface ResolvedCaller {
 }
 
 /** See `ResolvedCaller.permissionsKey`. A derived token has the ID of its parent, but may allow less or end earlier. */
-export function formatPermissionsKey({ user, revision, tokenId, derivation, scope, identity }: Caller): string {
+export function formatPermissionsKey({ user, revision, tokenId, sessionId, derivation, scope, identity }: Caller): string {
   if (user === "" && scope === undefined) return "";
-  return JSON.stringify([user, revision, tokenId, derivation, identity?.subject]) + (scope?.fingerprint ?? "");
+  return JSON.stringify([user, revision, tokenId ?? sessionId, derivation, identity?.subject]) + (scope?.fingerprint ?? "");
 }
 
 /** undefined for a caller whose access ends only with a change of its user, which the state machine notices by itself. */

@@ -9,7 +9,7 @@ import type { KeyRange } from "../store/command.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Requester } from "./requester.ts";
 import { isAppNamespace } from "./app-namespace.ts";
-import { Authenticator, type AuthenticatorOptions, hasPassword } from "./authenticator.ts";
+import { Authenticator, type AuthenticatorOptions, type Login, hasPassword } from "./authenticator.ts";
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller.ts";
@@ -52,16 +52,19 @@ export class NamespaceAuthenticator extends Authenticator {
     }
     const { auth } = this.#main.member.store;
     const own = this.#member.store.auth;
+    const isAdmitted = (): boolean => caller.isCurrent?.() !== false && isAdministrator(auth, caller.user!);
+    const session = caller.onRevoked && { onRevoked: caller.onRevoked };
     if (own.enabled && isAppNamespace(own))
       return {
         user: ROOT,
         mainUser: caller.user!,
         ...(caller.identity && { identity: caller.identity }), // it limits the lifetime of tokens
         ...(caller.isLoggedIn && { isLoggedIn: caller.isLoggedIn }),
-        isCurrent: () => auth.enabled && isAppNamespace(own) && isAdministrator(auth, caller.user!),
+        ...session,
+        isCurrent: () => auth.enabled && isAppNamespace(own) && isAdmitted(),
       };
     // An anonymous caller, with the access that the namespace grants while its authentication is off, for as long as it is an administrator.
-    return { user: "", isCurrent: () => isAdministrator(auth, caller.user!) };
+    return { user: "", ...session, isCurrent: isAdmitted };
   }
 
   /**
@@ -95,6 +98,14 @@ export class NamespaceAuthenticator extends Authenticator {
     if (this.#usesMain(request)) return false;
     await super.prepare(request);
     return super.callerOf(request).user === user;
+  }
+
+  override loginOf(request: Credentials): Promise<Login> {
+    return this.#usesMain(request) ? this.#main.authenticator.loginOf(request) : super.loginOf(request);
+  }
+
+  override get loginStores(): readonly Member[] {
+    return [this.#member, this.#main.member];
   }
 
   override acceptPassword(request: Credentials): Promise<void> {

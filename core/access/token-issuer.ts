@@ -1,5 +1,5 @@
 /**
- * Issues scoped tokens. They are signed with a key of the cluster, which is created through the log when the first token is requested. So
+ * Issues scoped tokens and sessions. They are signed with a key of the cluster, which is created through the log when the first token is requested. So
  * every member and every snapshot has it.
  */
 import { fromUint8Array } from "../bytes/bytes.ts";
@@ -9,6 +9,7 @@ import { must } from "../invariant.ts";
 import type { Member } from "../replica/member.ts";
 import { parseNewEntry } from "../tokens/entry.ts";
 import type { TokenKey } from "../store/auth/auth-change.ts";
+import type { AuthView } from "../store/auth/auth-store.ts";
 import {
   type AllowedRequest,
   attenuate,
@@ -22,6 +23,7 @@ import type { Authenticator } from "./authenticator.ts";
 import { type Caller, nameOf } from "./caller.ts";
 import { checkAccepted, checkAct, checkHeld, checkTtl } from "./token-checks.ts";
 import type { TokenRef } from "./revoked-tokens.ts";
+import { SESSION_SECONDS, mintSession } from "./session-tokens.ts";
 import { readGenerations } from "./token-generations.ts";
 import { tokenId } from "./token-id.ts";
 
@@ -68,6 +70,17 @@ const IDENTITY_TTL_MS_MAX = 12 * 3_600_000;
 /** The beginning of a key ID, which its successors keep. It tells a replaced key from that of another store. */
 const STORE_ID_CHARS = 8;
 
+/** Whether a key ID is that of the store's current key, or of one that it has replaced. */
+export function isKeyOfStore({ tokenKey }: AuthView, kid: string): boolean {
+  return kid.slice(0, STORE_ID_CHARS) === tokenKey?.id.slice(0, STORE_ID_CHARS);
+}
+
+/** A new password would not end a token that is issued after it. @throws QuorateError invalidAuthToken, authOldRevision */
+function checkStillLoggedIn(auth: AuthView, caller: Caller): void {
+  if (caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
+  if ((caller.revision ?? Infinity) < auth.revision) throw errAuthOldRevision();
+}
+
 export class TokenIssuer {
   readonly #options: TokenIssuerOptions;
 
@@ -108,11 +121,22 @@ export class TokenIssuer {
       exp,
       register === undefined ? readGenerations(member.store, user).current : await register(exp * 1000, tag),
     );
-    // A new password would not end this token, if its generation has begun since the login was checked.
-    if (caller.isLoggedIn?.() === false) throw errInvalidAuthToken();
-    if ((caller.revision ?? Infinity) < member.store.auth.revision) throw errAuthOldRevision();
+    checkStillLoggedIn(member.store.auth, caller);
     const whole = await mint(jti);
     const token = identity?.allow === undefined ? whole : await attenuate(whole, { allow: identity.allow });
+    return { id: jti, token, expiresAtMs: exp * 1000 };
+  }
+
+  /** Issues the token of a session. @throws QuorateError invalidAuthToken, authOldRevision */
+  async issueSession(caller: Caller): Promise<GivenToken> {
+    const { wallMs, randomBytes, member } = this.#options;
+    await this.#key();
+    const [sub, iat] = [nameOf(caller), Math.floor(wallMs() / 1000)];
+    const exp = iat + SESSION_SECONDS;
+    const jti = tokenId(hexOf(randomBytes(8)), exp, readGenerations(member.store, sub).current);
+    checkStillLoggedIn(member.store.auth, caller);
+    const token = await mintSession(member.store.auth, { sub, jti, iat, exp });
+    if (token === undefined) throw errInvalidAuthToken();
     return { id: jti, token, expiresAtMs: exp * 1000 };
   }
 
@@ -123,9 +147,10 @@ export class TokenIssuer {
    */
   async identify(token: string): Promise<IdentifiedToken | null> {
     await this.#options.member.readBarrier();
-    const key = this.#options.member.store.auth.tokenKey;
+    const { auth } = this.#options.member.store;
+    const key = auth.tokenKey;
     const { root } = readToken(token);
-    if (root.kid.slice(0, STORE_ID_CHARS) !== key?.id.slice(0, STORE_ID_CHARS))
+    if (key === null || !isKeyOfStore(auth, root.kid))
       throw errBadField("token", "token: was not issued by this store; revoke it in the cluster and the namespace that issued it");
     if (root.kid !== key.id) return null;
     const verified = await verifyToken(token, () => key);

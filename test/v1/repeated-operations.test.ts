@@ -18,7 +18,7 @@ const KEYS: Readonly<Record<string, (n: number) => string>> = {
 };
 
 /** Issuing a token changes nothing, and returns another one each time. In `/v1/calls`, each call has a key of its own. */
-const WITHOUT_KEY = new Set(["/v1/tokens", "/v1/calls"]);
+const WITHOUT_KEY = new Set(["/v1/tokens", "/v1/sessions", "/v1/calls"]);
 const WRITES = SAMPLES.filter(({ method, path, status }) => method !== "GET" && !WITHOUT_KEY.has(path) && status < 400);
 
 /** @returns for each sample, its distinct replies and the number of revisions that it created */

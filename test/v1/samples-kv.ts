@@ -82,5 +82,12 @@ export const KV_SAMPLES: readonly Sample[] = [
       return { path: "/v1/tokens/revoke", body: { token } };
     },
   },
+  { method: "POST", path: "/v1/sessions", status: 201, request: () => ({ path: "/v1/sessions" }) },
+  {
+    method: "POST",
+    path: "/v1/sessions/end",
+    status: 204,
+    request: async ({ call }) => ({ path: "/v1/sessions/end", body: { token: (await call("POST", "/v1/sessions"))["token"] } }),
+  },
   { method: "GET", path: "/v1/openapi.json", status: 200, request: () => ({ path: "/v1/openapi.json" }) },
 ];

@@ -29,6 +29,7 @@ import { scheduleOperations } from "./operations/queues/schedules.ts";
 import { subscriptionOperations } from "./operations/subscriptions.ts";
 import { targetOperations } from "./operations/queues/targets.ts";
 import { timelineOperations } from "./history/timeline.ts";
+import { sessionOperations } from "./operations/sessions.ts";
 import { tokenOperations } from "./operations/tokens.ts";
 import { taskOperations, topicOperations } from "./operations/queues/topics.ts";
 import { txnOperations } from "./operations/txn.ts";
@@ -87,6 +88,7 @@ const GROUPS = [
   [limitDeletion],
   [namesOperation("limits", "rate limits")],
   tokenOperations,
+  sessionOperations,
   roleOperations,
   incidentOperations,
   timelineOperations,

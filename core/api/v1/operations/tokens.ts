@@ -218,7 +218,7 @@ async function addEntry(services: V1Services, caller: Caller, token: TokenRef & 
 const isUnscopedAdmin = ({ user, scope }: Caller, { auth }: StoreView): boolean => scope === undefined && isAdministrator(auth, user ?? "");
 
 /** A full store accepts a limited number of revocations. Half of them are reserved for administrators. @throws QuorateError noSpace */
-function checkRoomFor(caller: Caller, store: StoreView): void {
+export function checkRoomFor(caller: Caller, store: StoreView): void {
   if (!store.alarms().some(({ alarm }) => alarm === "nospace")) return;
   const max = REVOCATIONS_WHEN_FULL_MAX / (isUnscopedAdmin(caller, store) ? 1 : 2);
   if (countRevocations(store) < max) return;
@@ -228,7 +228,7 @@ function checkRoomFor(caller: Caller, store: StoreView): void {
 
 const revokeAll = operation("POST", "/v1/tokens/void", () => ({
   group: GROUPS.tokens,
-  summary: "Revokes all existing scoped tokens of this namespace. Requires the role `root`.",
+  summary: "Revokes all existing scoped tokens and sessions of this namespace. Requires the role `root`.",
   replies: { 204: { description: "All tokens created so far are invalid." } },
   handle: async ({ member, services }) => {
     await new TokenIssuer(services).revokeAll(member);
