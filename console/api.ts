@@ -13,11 +13,11 @@ import { v1Wire } from "../client/wire/v1.ts";
 import type { Call, Wire } from "../client/wire/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
 import { isTransient, isUnknown } from "../core/recipes/retry.ts";
-import { NAMESPACE_PATH, STORE } from "./base.ts";
+import { CLUSTER, NAMESPACE_PATH, STORE } from "./base.ts";
 import { percentOf } from "./key-value.ts";
 import { SharedPoll } from "./parts/shared-poll.ts";
 import { sharedSocketBody } from "./parts/shared-socket.ts";
-import { hasPassword, token, user } from "./state.ts";
+import { hasPassword, refusal, token, user } from "./state.ts";
 
 /** A request that can be sent, and shown as a curl command. */
 export interface ApiCall {
@@ -40,6 +40,8 @@ export interface ApiCall {
   readonly at?: string;
   /** Replaces the token of the page. */
   readonly token?: string;
+  /** For a request to several stores: the URLs of the others, and the function that sends it to all. */
+  readonly also?: { readonly at: readonly string[]; readonly send: () => Promise<unknown> };
 }
 
 /** Timeout before failing over to another member. */
@@ -167,6 +169,13 @@ export function addressesOf({ clientURLs = [] }: Listed, members: readonly Liste
   return clientURLs.map((url) => (url.endsWith(NAMESPACE_PATH) ? url : url.replace(/\/+$/, "") + NAMESPACE_PATH));
 }
 
+/** URL of a store at a member that responds. @param namespace undefined for the default store */
+export function storeUrl(namespace: string | undefined): string {
+  const [member = STORE] = endpoints.value;
+  const cluster = endpoints.value.includes(STORE) ? CLUSTER : member.slice(0, member.length - NAMESPACE_PATH.length);
+  return namespace === undefined ? cluster : `${cluster}/ns/${namespace}`;
+}
+
 const sharedPoll = new SharedPoll<readonly ReachableMember[]>();
 /** Time and result of the last member poll by a page. `probeMembers` reuses it for `RECENT_MS`. */
 export const lastMemberPoll = { ms: -Infinity, count: 0 };
@@ -216,6 +225,7 @@ export const watchStore = () => storeFor({ method: "GET", path: "/v1/watch" }, F
 export async function send<T>(call: ApiCall, signal?: AbortSignal): Promise<T> {
   const changed = await call.unless?.();
   if (changed !== undefined) throw new Error(`Nothing was changed, because ${changed}.`);
+  if (call.also !== undefined) return (await call.also.send()) as T;
   const reply = await responseTo<T>(call, signal);
   if (call.conditional === true && (reply as { readonly succeeded?: boolean }).succeeded !== true) {
     throw new Error("Nothing was changed, because it has changed in the meantime.");
@@ -230,7 +240,7 @@ async function responseTo<T>(call: ApiCall, signal: AbortSignal | undefined): Pr
   };
   if (!isRepeatable(call) || call.at !== undefined) return attempt(WAIT_MS);
   // While many tabs open at once, their requests wait for each other.
-  if (call === MEMBER_LIST) return attempt(hasFoundMembers ? FAILOVER_MS : WAIT_MS);
+  if (call === MEMBER_LIST) return checkingSession(attempt(hasFoundMembers ? FAILOVER_MS : WAIT_MS));
   if (!isRead(call)) return withFailover(attempt);
   // Cancel a linearizable read as soon as the cluster is known to have no leader.
   const led = new AbortController();
@@ -245,6 +255,20 @@ async function responseTo<T>(call: ApiCall, signal: AbortSignal | undefined): Pr
   }
   const local = { ...call, path: `${call.path}${call.path.includes("?") ? "&" : "?"}serializable` };
   return storeFor(call, WAIT_MS).call(wired<T>(local), signal);
+}
+
+/** Every page polls the list of members, which needs a user but no permission. So its response tells whether the session has ended. */
+async function checkingSession<T>(response: Promise<T>): Promise<T> {
+  const sent = token.value;
+  try {
+    const reply = await response;
+    if (token.value === sent) refusal.value = undefined;
+    return reply;
+  } catch (error) {
+    const isRefused = isQuorateError(error) && (error.code === "unauthenticated" || error.reason === "authOldRevision");
+    if (isRefused && token.value === sent && sent !== "" && !hasPassword()) refusal.value ??= error;
+    throw error;
+  }
 }
 
 /** By default, the client waits for a stopped server for its whole timeout, while the page should show the outage. */
@@ -299,7 +323,8 @@ const SECRET = "\u0001";
  * A request as a shell command. It reads tokens and passwords from the variables TOKEN and PASSWORD, because copied commands end up in
  * chats and tickets.
  */
-export function asCurl(call: ApiCall): string {
+export function asCurl({ also, ...call }: ApiCall): string {
+  if (also !== undefined) return [...also.at.map((at) => asCurl({ ...call, at })), asCurl(call)].join("\n");
   const { method, path, headers = {}, body, at = STORE } = call;
   const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
   const parts = [`curl ${quoted(at + path)}`];

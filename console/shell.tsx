@@ -13,15 +13,22 @@ import { isOffered } from "./parts/offered.ts";
 import { useConnectionState } from "./parts/cluster/diagnosis.ts";
 import { useReportPolling } from "./parts/cluster/full-report.ts";
 import { ProblemCount } from "./parts/cluster/problem-count.tsx";
-import { SignIn, SignOut } from "./parts/auth/sign-in.tsx";
+import { sessionCount } from "./parts/auth/session.ts";
+import { Failure } from "./parts/failure.tsx";
+import { FarewellNotice, SignIn, SignOut } from "./parts/auth/sign-in.tsx";
 import { Toasts } from "./parts/toasts.tsx";
 import { Link, currentRoute } from "./router.tsx";
-import { currentLocation, readOnly, signingIn, theme, token, user } from "./state.ts";
+import { currentLocation, readOnly, refusal, signingIn, theme, token, user } from "./state.ts";
 
 const THEMES = { system: "System", light: "Light", dark: "Dark" };
 const timeOf = (ms: number): string => new Date(ms).toLocaleTimeString("en-GB");
 
 export function Shell() {
+  // The key discards all that the components hold of the previous user.
+  return <Frame key={sessionCount.value} />;
+}
+
+function Frame() {
   /** The open dialog, if it belongs to no page. */
   const [open, setOpen] = useState<"help" | "go to" | undefined>(undefined);
   const { page, rest } = currentRoute();
@@ -41,7 +48,7 @@ export function Shell() {
     if (!isFirst.current && document.activeElement === document.body) document.getElementById("main")?.focus({ preventScroll: true });
     isFirst.current = false;
   }, [currentLocation.value]);
-  // The key discards the page's state on sign-out, but keeps it when a user signs in again after the session expired.
+  const hasEnded = refusal.value !== undefined;
   const View = entry?.view;
   return (
     <>
@@ -57,14 +64,17 @@ export function Shell() {
             date. <Link to="incident">What to do</Link>
           </p>
         )}
-        {View === undefined ? (
+        <FarewellNotice />
+        {hasEnded ? (
+          <Failure error={refusal.value} />
+        ) : View === undefined ? (
           <p>Choose a page from the navigation.</p>
         ) : (
           <View key={token.value === "" ? "nobody" : "somebody"} rest={rest} />
         )}
       </main>
       {open === "help" && <Help onClose={() => setOpen(undefined)} />}
-      {open === "go to" && <GoTo onClose={() => setOpen(undefined)} />}
+      {open === "go to" && !hasEnded && <GoTo onClose={() => setOpen(undefined)} />}
       {signingIn.value && <SignIn />}
       <Toasts />
     </>
@@ -124,7 +134,7 @@ function Header({ current, onGoTo, onHelp }: HeaderProps) {
           </div>
         ))}
       </nav>
-      <DraftLinks />
+      {refusal.value === undefined && <DraftLinks />}
       <Settings onHelp={onHelp} />
     </header>
   );

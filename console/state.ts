@@ -20,14 +20,16 @@ export const token = persisted(sessionStorage, storageName("token", NAMESPACE), 
 export const hasPassword = (): boolean => isPassword(token.value);
 /** Name of the signed-in user. Empty if not signed in or signed in with a token. */
 export const user = persisted(sessionStorage, storageName("user", NAMESPACE), "");
+/** The error with which the server refuses `token`. While it is set, the page shows nothing of the session. */
+export const refusal = signal<unknown>(undefined);
+token.subscribe(() => (refusal.value = undefined));
 
-// Signing out ends the tab's sessions in all namespaces, so that the next person cannot switch to one of them.
-let wasSignedIn = false;
-token.subscribe((now) => {
-  const sessions = Object.keys(sessionStorage).filter((name) => /^quorate\.(token|user)\./.test(`${name}.`));
-  if (wasSignedIn && now === "") for (const name of sessions) sessionStorage.removeItem(name);
-  wasSignedIn = now !== "";
-});
+/** What a user has to know after their session has ended. */
+export interface Farewell {
+  readonly text: string;
+  readonly retry?: () => void;
+}
+export const farewell = signal<Farewell | undefined>(undefined);
 /** `system`, `light` or `dark`. */
 export const theme = persisted(localStorage, "quorate.theme", "system");
 /** `yes` hides all controls that write. */

@@ -29,6 +29,7 @@ export async function buildConsole(): Promise<ReadonlyMap<string, Uint8Array>> {
   });
   const files = new Map([...worker, ...page]);
   const nameOf = (pattern: RegExp): string => [...files.keys()].find((name) => pattern.test(name))!;
+  const parts = [...page.keys()].filter((name) => name.startsWith("assets/part-"));
   const html = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -38,6 +39,7 @@ export async function buildConsole(): Promise<ReadonlyMap<string, Uint8Array>> {
 <link rel="icon" href="${nameOf(/icon-\w+\.svg$/)}">
 <link rel="stylesheet" href="${nameOf(/console-\w+\.css$/)}">
 <script type="module" src="${nameOf(/main-\w+\.js$/)}"></script>
+${parts.map((name) => `<link rel="quorate-part" href="${name}">`).join("\n")}
 <body><div id="app"></div><noscript>The console needs JavaScript.</noscript>
 `;
   return files.set("index.html", new TextEncoder().encode(html));

@@ -174,6 +174,7 @@ const HEAVY = [
   "test/console/{console,jobs,key-editor,keyboard,namespaces,one-connection,outage,partition,push,required-services,space,without-quorum}.test.ts",
   "test/console/{recipe-actions,shown-commands}.test.ts",
   "test/console/{key-edits,key-lists}.test.ts",
+  "test/console/{leader-change,sessions,tls,workers}.test.ts",
   "test/{cli/dev,cli/diagnosis,worker/console}.test.ts",
   "test/pack/{pack,prepare,git-install,gateway-in-production,next-app,platform-guides,released-manual}.test.ts",
   "test/{clients/frameworks,docs/site,docs/sdk-pages}.test.ts",

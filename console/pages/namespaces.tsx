@@ -9,6 +9,7 @@ import { NextPart, partAfter } from "../parts/next-part.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { type Column, Table } from "../parts/table.tsx";
 import { size } from "../parts/units.ts";
+import { token } from "../state.ts";
 
 const ROWS = 25;
 const EVERY_MS = 3_000;
@@ -25,6 +26,7 @@ const COLUMNS: readonly Column[] = [
 
 /** Usage by name, where the list has none. It is read only once, because on Workers each request wakes a namespace. */
 const usage = new Map<string, ListedNamespace>();
+token.subscribe(() => usage.clear());
 
 async function pageAfter(after: string, signal: AbortSignal): Promise<NamespacePage> {
   const { namespaces, more } = await listNamespaces(after, ROWS, signal);

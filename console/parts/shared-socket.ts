@@ -42,7 +42,7 @@ function openWorker(): MessagePort | null {
  * @param signal ends the watch
  */
 export function sharedSocketBody(url: string, members: readonly string[], signal: AbortSignal): ReadableStream<Uint8Array> {
-  worker ??= openWorker();
+  if (worker === undefined) worker = openWorker(); // not after a failure: the member that serves its script may be down
   if (worker === null) return socketBody(url, signal);
   const id = ++count;
   return new ReadableStream({

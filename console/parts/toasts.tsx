@@ -17,6 +17,10 @@ export function toast(kind: Toast["kind"], text: string): void {
   setTimeout(() => (toasts.value = toasts.value.filter((one) => one.id !== id)), TOAST_MS);
 }
 
+export function forgetToasts(): void {
+  toasts.value = [];
+}
+
 export function Toasts() {
   return (
     <div class="toasts" role="status">

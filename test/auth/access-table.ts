@@ -327,7 +327,6 @@ export const HTTP_DOORS: Readonly<Record<string, Door>> = {
 
 /** The console's write actions, each with the call above that it uses. */
 export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
-  "Sign in": "Auth.Authenticate",
   "Write or delete a key, release a lock, remove an instance": "KV.Txn",
   "End a lease": "Lease.LeaseRevoke",
   "Withdraw an alarm": "Maintenance.Alarm",
@@ -342,7 +341,8 @@ export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
   "Grant a permission": "Auth.RoleGrantPermission",
   "Revoke a permission": "Auth.RoleRevokePermission",
   "Grant access to a recipe": "POST /v1/roles/{name}/grant",
-  "Sign in": "POST /v1/sessions",
+  "Sign in": "Auth.Authenticate",
+  "Begin a session": "POST /v1/sessions",
   "Sign out": "POST /v1/sessions/end",
   "Create a token": "POST /v1/tokens",
   "Revoke a token": "POST /v1/tokens/revoke",

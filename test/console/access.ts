@@ -174,6 +174,7 @@ export function accessSuite(lab: () => ConsoleLab): void {
       expect(await ask("GET", "kv/other")).toBe(403);
       expect(await ask("POST", "locks/a%2Fb")).toBe(201);
       await lab().confirm(lab().button("Revoke all tokens …"), "Revoke all");
+      await page.getByText("Revoked all scoped tokens of the default store.", { exact: true }).waitFor();
       expect(await ask("GET", "kv/app%2Fconfig")).toBe(401);
     });
 

@@ -227,7 +227,11 @@ export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: st
       await lab().put("long/not", "short");
       await lab().open("keys/key/long%2Fnot");
       await page.getByLabel("Value").waitFor();
-      const files = await page.evaluate(() => performance.getEntriesByType("resource").map(({ name }) => name));
+      // What follows the load event is fetched in advance, in case the member is lost.
+      const files = await page.evaluate(() => {
+        const { loadEventStart } = performance.getEntriesByType("navigation")[0] as PerformanceNavigationTiming;
+        return performance.getEntriesByType("resource").flatMap(({ name, startTime }) => (startTime < loadEventStart ? [name] : []));
+      });
       const assets = files.filter((name) => name.includes("/console/assets/"));
       const contents = await Promise.all(assets.map(async (url) => Buffer.from(await (await fetch(url)).arrayBuffer())));
       expect(contents.length).toBeGreaterThan(1);

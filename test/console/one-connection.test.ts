@@ -77,7 +77,7 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
     await expect.poll(() => proxy.webSockets).toBe(0);
   });
 
-  test("of different users see only their own keys, and one of them signs out without the other", async () => {
+  test("of different users see only their own keys, and one user signs out of all their tabs without the other", async () => {
     await v3("auth/role/add", { name: "reader" });
     await v3("auth/role/grant", { name: "reader", perm: { permType: "READ", key: btoa("app/"), range_end: btoa("app0") } });
     for (const [name, role] of Object.entries({ root: "root", ann: "reader" })) {
@@ -99,10 +99,10 @@ describe.skipIf(chromiumProgram === undefined)("the tabs of a browser", () => {
     for (const tab of [own, second]) await shows(tab, "open");
     expect(await own.locator("main").textContent()).not.toContain("hidden");
     await own.getByRole("button", { name: "Sign out" }).click();
-    await own.getByText("Authentication is on. Sign in to continue.").first().waitFor();
+    for (const tab of [own, second]) await shows(tab, "Authentication is on. Sign in to continue.");
     await put("app/a", "later", root);
-    await shows(second, "later");
-    expect(await own.locator("main").textContent()).not.toContain("later");
+    await shows(all, "later");
+    for (const tab of [own, second]) expect(await tab.locator("main").textContent()).not.toMatch(/open|later/);
   });
 
   test("watch without shared workers, too", async () => {

@@ -5,6 +5,7 @@
 import { decodeBase64, encodeBase64 } from "../../../core/bytes/base64.ts";
 import { EMPTY } from "../../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../../core/errors.ts";
 import { v3Write, isLeaderless, send } from "../../api.ts";
 import { STORE } from "../../base.ts";
 import { hasPassword, token } from "../../state.ts";
@@ -13,7 +14,7 @@ import { usePoll } from "../poll.ts";
 const EVERY_MS = 3_000;
 const PROBE_MS = 2_000;
 
-/** @returns the token, or Basic credentials @throws Error, QuorateError */
+/** @returns the token of a session, or Basic credentials @throws Error, QuorateError */
 export async function logIn(name: string, password: string): Promise<string> {
   if (await hasLeader()) return tokenFor(name, password);
   const basic = `Basic ${encodeBase64(utf8Encode(`${name}:${password}`))}`;
@@ -24,7 +25,14 @@ export async function logIn(name: string, password: string): Promise<string> {
 }
 
 async function tokenFor(name: string, password: string): Promise<string> {
-  return (await send<{ readonly token: string }>(v3Write("auth/authenticate", { name, password }))).token;
+  const { token: login } = await send<{ readonly token: string }>(v3Write("auth/authenticate", { name, password }));
+  try {
+    return (await send<{ readonly token: string }>({ method: "POST", path: "/v1/sessions", token: login, repeatable: true })).token;
+  } catch (error) {
+    // During a rolling upgrade, only the login works on every member.
+    if (isQuorateError(error) && (error.reason === "unsupported" || error.code === "notFound")) return login;
+    throw error;
+  }
 }
 
 /** The health check reports a missing leader immediately. Other errors surface in the token request. */
@@ -40,10 +48,12 @@ async function hasLeader(): Promise<boolean> {
 /** Gets a token as soon as there is a leader. */
 export function useTokenLater(): void {
   const replace = async (): Promise<void> => {
+    const basic = token.value;
     if (!hasPassword() || !(await hasLeader())) return;
-    const text = utf8Decode(decodeBase64(token.value.slice("Basic ".length)) ?? EMPTY);
+    const text = utf8Decode(decodeBase64(basic.slice("Basic ".length)) ?? EMPTY);
     const colon = text.indexOf(":");
-    token.value = await tokenFor(text.slice(0, colon), text.slice(colon + 1));
+    const fresh = await tokenFor(text.slice(0, colon), text.slice(colon + 1));
+    if (token.value === basic) token.value = fresh; // unless the user has signed out in the meantime
   };
   usePoll(replace, hasPassword() ? EVERY_MS : Infinity);
 }

@@ -11,6 +11,7 @@ import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { useEntryFields } from "./entry-fields.tsx";
 import { PERMISSIONS, type Permission, permissionText } from "./permission.ts";
+import { permissionsOf, unlessChanged } from "./reads.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 
@@ -24,13 +25,12 @@ interface Role {
 
 async function rolesNow(signal: AbortSignal): Promise<readonly Role[]> {
   const { roles = [] } = await send<{ readonly roles?: readonly string[] }>(ROLES, signal);
-  return Promise.all(
-    roles.map(async (role) => ({
-      role,
-      permissions: (await send<{ readonly perm?: readonly Permission[] }>(v3Read("auth/role/get", { role }), signal)).perm ?? [],
-    })),
-  );
+  return Promise.all(roles.map(async (role) => ({ role, permissions: await permissionsOf(role, signal) })));
 }
+
+/** Stops a request unless the role still has these permissions. */
+const unlessRoleChanged = ({ role, permissions }: Role): (() => Promise<string | undefined>) =>
+  unlessChanged(`the permissions of ${role}`, permissions.map(permissionText), async () => (await permissionsOf(role)).map(permissionText));
 
 export function Roles() {
   const [reloads, setReloads] = useState(0);
@@ -56,17 +56,18 @@ export function Roles() {
               </th>
               <td>{role === "root" ? "full access" : <PermissionsOf role={role} permissions={permissions} onDone={reload} />}</td>
               <td class="does">
-                {role !== "root" && <GrantPermission role={role} onDone={reload} />}
+                {role !== "root" && <GrantPermission role={role} permissions={permissions} onDone={reload} />}
                 {role !== "root" && <GrantRecipe role={role} onDone={reload} />}
                 <Confirm
                   trigger="Delete …"
                   title={`Delete the role ${inText(role)}?`}
                   label="Delete"
-                  call={v3Write("auth/role/delete", { role })}
+                  call={{ ...v3Write("auth/role/delete", { role }), unless: unlessRoleChanged({ role, permissions }) }}
                   done={`Deleted the role ${role}.`}
                   onDone={reload}
                 >
-                  All users with this role lose its permissions.
+                  All users with this role lose its permissions:{" "}
+                  {role === "root" ? "full access" : permissions.map(permissionText).join(", ") || "none"}.
                 </Confirm>
               </td>
             </tr>
@@ -77,12 +78,11 @@ export function Roles() {
   );
 }
 
-interface OfRole {
-  readonly role: string;
+interface OfRole extends Role {
   readonly onDone: () => void;
 }
 
-function PermissionsOf({ role, permissions, onDone }: OfRole & Pick<Role, "permissions">) {
+function PermissionsOf({ role, permissions, onDone }: OfRole) {
   if (permissions.length === 0) return <span class="nothing">none</span>;
   return (
     <ul class="parts">
@@ -90,14 +90,14 @@ function PermissionsOf({ role, permissions, onDone }: OfRole & Pick<Role, "permi
         const text = permissionText(permission);
         const { key = "", range_end = "" } = permission;
         return (
-          <li key={text} class="mono">
+          <li key={`${key} ${range_end}`} class="mono">
             <Name text={text} />
             <Confirm
               trigger="×"
               triggerName={`Revoke ${text}`}
               title={`Revoke “${text}”?`}
               label="Revoke"
-              call={v3Write("auth/role/revoke", { role, key, range_end })}
+              call={{ ...v3Write("auth/role/revoke", { role, key, range_end }), unless: unlessRoleChanged({ role, permissions }) }}
               done={`Revoked “${text}” from ${role}.`}
               onDone={onDone}
             >
@@ -145,64 +145,86 @@ function rangeOf(reach: Reach, text: string): Pick<Permission, "key" | "range_en
   return reach === "key" ? { key: base64Of(key) } : { key: base64Of(key), range_end: base64Of(prefixEnd(key as Bytes)) };
 }
 
-function GrantPermission({ role, onDone }: OfRole) {
-  const [permType, setType] = useState<keyof typeof PERMISSIONS>("READ");
-  const [reach, setReach] = useState<Reach>("prefix");
-  const [key, setKey] = useState("");
-  const perm = { permType, ...rangeOf(reach, key) };
+function GrantPermission({ onDone, ...role }: OfRole) {
   return (
-    <OpenDialog trigger="Grant …" title={`Grant a permission to ${role}`}>
+    <OpenDialog trigger="Grant …" title={`Grant a permission to ${role.role}`}>
       {(close) => (
-        <Form>
-          <Choice label="Permission" value={permType} options={PERMISSIONS} onInput={(to) => setType(to as typeof permType)} />
-          <Choice label="Applies to" value={reach} options={REACHES} onInput={(to) => setReach(to as Reach)} />
-          {reach !== "all" && <Field label="Key" mono value={key} onInput={setKey} hint="For example, app/config/" />}
-          <div class="bar">
-            <Action
-              label="Grant"
-              call={v3Write("auth/role/grant", { name: role, perm })}
-              done={`Granted “${permissionText(perm)}” to ${role}.`}
-              disabled={reach !== "all" && key === ""}
-              onDone={() => {
-                setKey("");
-                close();
-                onDone();
-              }}
-            />
-          </div>
-        </Form>
+        <PermissionForm
+          {...role}
+          onDone={() => {
+            close();
+            onDone();
+          }}
+        />
       )}
     </OpenDialog>
   );
 }
 
-function GrantRecipe({ role, onDone }: OfRole) {
-  const { fields, entry, clear } = useEntryFields("queues");
+function PermissionForm({ role, permissions, onDone }: OfRole) {
+  const [chosen, setChosen] = useState<keyof typeof PERMISSIONS>("READ");
+  const [reach, setReach] = useState<Reach>("prefix");
+  const [key, setKey] = useState("");
+  const range = rangeOf(reach, key);
+  const isComplete = reach === "all" || key !== "";
+  // A role has one permission for a range, which a grant replaces.
+  const held = permissions.find((one) => one.key === range.key && one.range_end === range.range_end);
+  const heldType = held && (held.permType ?? "READ");
+  const perm = { ...range, permType: heldType === undefined || heldType === chosen ? chosen : "READWRITE" } as const;
+  const isHeld = perm.permType === heldType;
+  return (
+    <Form>
+      <Choice label="Permission" value={chosen} options={PERMISSIONS} onInput={(to) => setChosen(to as typeof chosen)} />
+      <Choice label="Applies to" value={reach} options={REACHES} onInput={(to) => setReach(to as Reach)} />
+      {reach !== "all" && <Field label="Key" mono value={key} onInput={setKey} hint="For example, app/config/" />}
+      {isComplete && held !== undefined && (
+        <p>
+          The role already has “{permissionText(held)}”{isHeld ? "" : `, which becomes “${permissionText(perm)}”`}.
+        </p>
+      )}
+      <div class="bar">
+        <Action
+          label="Grant"
+          call={{ ...v3Write("auth/role/grant", { name: role, perm }), unless: unlessRoleChanged({ role, permissions }) }}
+          done={`Granted “${permissionText(perm)}” to ${role}.`}
+          disabled={!isComplete || isHeld}
+          onDone={onDone}
+        />
+      </div>
+    </Form>
+  );
+}
+
+function GrantRecipe({ role, onDone }: Omit<OfRole, "permissions">) {
   return (
     <OpenDialog trigger="Allow recipe …" title={`Allow ${role} to use a recipe`}>
       {(close) => (
-        <Form>
-          {fields}
-          <div class="bar">
-            <Action
-              label="Grant"
-              call={{
-                method: "POST",
-                path: `/v1/roles/${encodeURIComponent(role)}/grant`,
-                body: { allow: [entry ?? ""] },
-                repeatable: true,
-              }}
-              done={`Granted “${entry}” to ${role}.`}
-              disabled={entry === undefined}
-              onDone={() => {
-                clear();
-                close();
-                onDone();
-              }}
-            />
-          </div>
-        </Form>
+        <RecipeForm
+          role={role}
+          onDone={() => {
+            close();
+            onDone();
+          }}
+        />
       )}
     </OpenDialog>
+  );
+}
+
+function RecipeForm({ role, onDone }: Omit<OfRole, "permissions">) {
+  const { fields, entry } = useEntryFields("queues");
+  return (
+    <Form>
+      {fields}
+      <div class="bar">
+        <Action
+          label="Grant"
+          call={{ method: "POST", path: `/v1/roles/${encodeURIComponent(role)}/grant`, body: { allow: [entry ?? ""] }, repeatable: true }}
+          done={`The role ${role} allows “${entry}”.`}
+          disabled={entry === undefined}
+          onDone={onDone}
+        />
+      </div>
+    </Form>
   );
 }

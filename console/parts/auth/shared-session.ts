@@ -33,7 +33,7 @@ export async function adoptSession(): Promise<void> {
 }
 
 /** The request needs a user, but no permissions and no leader. Other failures surface in the requests of the page. */
-async function isRefused(bearer: string): Promise<boolean> {
+export async function isRefused(bearer: string): Promise<boolean> {
   try {
     const headers = { authorization: `Bearer ${bearer}` };
     const { status } = await fetch(`${STORE}/v1/incident?brief`, { headers, signal: AbortSignal.timeout(PROBE_MS) });

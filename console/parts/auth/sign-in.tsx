@@ -1,26 +1,31 @@
 /** Signing in with a user name and password or with a token, and signing out. */
-import { useState } from "preact/hooks";
-import { signingIn, token, user } from "../../state.ts";
+import { useRef, useState } from "preact/hooks";
+import { farewell, refusal, signingIn, token, user } from "../../state.ts";
 import { Dialog } from "../dialog.tsx";
-import { forgetDrafts, unsaved } from "../editor/drafts.ts";
+import { unsaved } from "../editor/drafts.ts";
 import { Failure } from "../failure.tsx";
 import { Field, Form } from "../form.tsx";
 import { logIn } from "./log-in.ts";
+import { beginSession, signOut } from "./session.ts";
+import { isRefused } from "./shared-session.ts";
 
 export function SignIn() {
   const [fields, setFields] = useState({ name: user.value, password: "", token: "" });
   const [error, setError] = useState<unknown>(undefined);
+  const isBusy = useRef(false);
   const submit = async (): Promise<void> => {
+    if (isBusy.current) return; // a second session would replace the first without ending it
+    isBusy.current = true;
     const { name, password } = fields;
     try {
-      const enteredToken = fields.token.trim();
-      const fresh = enteredToken || (await logIn(name, password));
-      user.value = enteredToken === "" ? name : "";
-      token.value = fresh;
+      const pasted = fields.token.trim();
+      if (pasted !== "" && (await isRefused(pasted))) throw new Error("This store does not accept the token.");
+      beginSession(pasted || (await logIn(name, password)), pasted === "" ? name : "");
       signingIn.value = false;
     } catch (failure) {
       setError(failure);
     }
+    isBusy.current = false;
   };
   return (
     <Dialog title="Sign in" onClose={() => (signingIn.value = false)}>
@@ -40,6 +45,11 @@ export function SignIn() {
           value={fields.token}
           onInput={(enteredToken) => setFields({ ...fields, token: enteredToken })}
         />
+        {token.value !== "" && unsaved.value.length > 0 && (
+          <p>
+            {user.value === "" ? "Signing in discards the unsaved changes." : `Unsaved changes are kept only if ${user.value} signs in.`}
+          </p>
+        )}
         {error !== undefined && <Failure error={error} />}
         <div class="bar">
           <button class="primary">Sign in</button>
@@ -55,17 +65,14 @@ export function SignIn() {
 /** Signing out discards unsaved changes, so it asks for confirmation if there are any. */
 export function SignOut() {
   const [isConfirming, setConfirming] = useState(false);
-  const signOut = (): void => {
-    forgetDrafts();
-    user.value = "";
-    token.value = "";
-  };
   return (
     <>
       <button onClick={() => (unsaved.value.length > 0 ? setConfirming(true) : signOut())}>Sign out</button>
       {isConfirming && (
         <Dialog title="Sign out?" onClose={() => setConfirming(false)}>
-          <p>Your unsaved changes will be lost: {unsaved.value.map(([, { title }]) => title).join(", ")}.</p>
+          <p>
+            Your unsaved changes will be lost{refusal.value === undefined && `: ${unsaved.value.map(([, { title }]) => title).join(", ")}`}.
+          </p>
           <div class="bar">
             <button class="danger" onClick={signOut}>
               Sign out
@@ -77,5 +84,16 @@ export function SignOut() {
         </Dialog>
       )}
     </>
+  );
+}
+
+/** What has become of the last session, if that is more than its end. */
+export function FarewellNotice() {
+  if (farewell.value === undefined) return null;
+  const { text, retry } = farewell.value;
+  return (
+    <p class="notice" role="status" data-farewell>
+      {text} {retry !== undefined && <button onClick={retry}>Try again</button>}
+    </p>
   );
 }

@@ -1,13 +1,13 @@
-/** Scoped tokens: forms to create and to revoke one, and a button to revoke all. */
+/** Scoped tokens: a form to create one, and the ways to revoke them. */
 import { useState } from "preact/hooks";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { isScopedToken } from "../../../client/tokens/tokens.ts";
 import { toast } from "../toasts.tsx";
 import { readOnly } from "../../state.ts";
-import { Action, Confirm } from "../action.tsx";
+import { Action } from "../action.tsx";
 import { Nothing } from "../failure.tsx";
-import { Choice, Field, Form } from "../form.tsx";
+import { Choice, Form } from "../form.tsx";
 import { useEntryFields } from "./entry-fields.tsx";
+import { Revoke } from "./revoke.tsx";
 
 const TTLS = { "15m": "15 minutes", "1h": "1 hour", "12h": "12 hours", "7d": "7 days", "30d": "30 days" };
 
@@ -29,15 +29,6 @@ export function Tokens() {
         revoke it by its ID, and all tokens at once.
       </Nothing>
       {readOnly.value !== "yes" && <Revoke />}
-      <Confirm
-        trigger="Revoke all tokens …"
-        title="Revoke all scoped tokens?"
-        label="Revoke all"
-        call={{ method: "POST", path: "/v1/tokens/void", repeatable: true }}
-        done="Revoked all scoped tokens."
-      >
-        All programs, links and browsers that use a scoped token lose access immediately. Signing in with a password still works.
-      </Confirm>
     </>
   );
 }
@@ -89,25 +80,6 @@ function Create({ onGiven }: { readonly onGiven: (given: Given) => void }) {
         </div>
       </Form>
     </section>
-  );
-}
-
-function Revoke() {
-  const [text, setText] = useState("");
-  const sent = text.trim();
-  return (
-    <Form>
-      <div class="bar">
-        <Field label="Token or ID" mono value={text} onInput={setText} />
-        <Action
-          label="Revoke token"
-          call={{ method: "POST", path: "/v1/tokens/revoke", body: isScopedToken(sent) ? { token: sent } : { id: sent }, repeatable: true }}
-          done="Revoked the token."
-          disabled={sent === ""}
-          onDone={() => setText("")}
-        />
-      </div>
-    </Form>
   );
 }
 

@@ -7,6 +7,8 @@ import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Choice, Field, Form } from "../form.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
+import { permissionText } from "./permission.ts";
+import { permissionsOf, rolesOf, unlessChanged } from "./reads.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 
@@ -23,11 +25,7 @@ async function usersNow(signal: AbortSignal) {
     send<{ readonly users?: readonly string[] }>(USERS, signal),
     send<{ readonly roles?: readonly string[] }>(v3Read("auth/role/list"), signal),
   ]);
-  const rolesOf = async (name: string): Promise<User> => ({
-    name,
-    roles: (await send<{ readonly roles?: readonly string[] }>(v3Read("auth/user/get", { name }), signal)).roles ?? [],
-  });
-  return { users: await Promise.all(users.map(rolesOf)), roles };
+  return { users: await Promise.all(users.map(async (name): Promise<User> => ({ name, roles: await rolesOf(name, signal) }))), roles };
 }
 
 export function Users() {
@@ -69,12 +67,15 @@ export function Users() {
                   trigger="Remove …"
                   title={`Remove ${inText(user.name)}?`}
                   label="Remove"
-                  call={v3Write("auth/user/delete", { name: user.name })}
+                  call={{
+                    ...v3Write("auth/user/delete", { name: user.name }),
+                    unless: unlessChanged(`the roles of ${user.name}`, user.roles, () => rolesOf(user.name)),
+                  }}
                   done={`Removed ${user.name}.`}
                   onDone={reload}
                 >
-                  All tokens of {user.name} become invalid immediately, including scoped tokens given to others. If an app runs on one of
-                  them, the user is not removed.
+                  Roles: {user.roles.join(", ") || "none"}. All tokens of {user.name} become invalid immediately, including scoped tokens
+                  given to others. If an app runs on one of them, the user is not removed.
                 </Confirm>
               </td>
             </tr>
@@ -115,83 +116,121 @@ function RolesOf({ user: { name, roles }, onDone }: OfUser) {
 }
 
 function AddUser({ onDone }: { readonly onDone: () => void }) {
-  const [name, setName] = useState("");
-  const [password, setPassword] = useState("");
   return (
     <OpenDialog trigger="Add user" title="Add a user" isMain>
       {(close) => (
-        <Form>
-          <Field label="Name" value={name} onInput={setName} />
-          <Field label="Password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
-          <div class="bar">
-            <Action
-              label="Add"
-              call={v3Write("auth/user/add", { name, password })}
-              done={`Added ${name}.`}
-              disabled={name === "" || password === ""}
-              onDone={() => {
-                setName("");
-                setPassword("");
-                close();
-                onDone();
-              }}
-            />
-          </div>
-        </Form>
+        <UserForm
+          onDone={() => {
+            close();
+            onDone();
+          }}
+        />
       )}
     </OpenDialog>
   );
 }
 
-function NewPassword({ name }: { readonly name: string }) {
+/** Each form is a component within its dialog, so that nothing of a cancelled one, least of all a password, is there the next time. */
+function UserForm({ onDone }: { readonly onDone: () => void }) {
+  const [name, setName] = useState("");
   const [password, setPassword] = useState("");
   return (
+    <Form>
+      <Field label="Name" value={name} onInput={setName} />
+      <Field label="Password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
+      <div class="bar">
+        <Action
+          label="Add"
+          call={v3Write("auth/user/add", { name, password })}
+          done={`Added ${name}.`}
+          disabled={name === "" || password === ""}
+          onDone={onDone}
+        />
+      </div>
+    </Form>
+  );
+}
+
+function NewPassword({ name }: { readonly name: string }) {
+  return (
     <OpenDialog trigger="Change password …" title={`Change the password of ${name}`}>
-      {(close) => (
-        <Form>
-          <Field label="New password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
-          <div class="bar">
-            <Action
-              label="Change password"
-              call={v3Write("auth/user/changepw", { name, password })}
-              done={`Changed the password of ${name}.`}
-              disabled={password === ""}
-              onDone={() => {
-                setPassword("");
-                close();
-              }}
-            />
-          </div>
-        </Form>
-      )}
+      {(close) => <PasswordForm name={name} onDone={close} />}
     </OpenDialog>
+  );
+}
+
+function PasswordForm({ name, onDone }: { readonly name: string; readonly onDone: () => void }) {
+  const [password, setPassword] = useState("");
+  return (
+    <Form>
+      <p>This ends the sessions of {name}, and the tokens that they have created for themselves.</p>
+      <Field label="New password" type="password" autocomplete="new-password" value={password} onInput={setPassword} />
+      <div class="bar">
+        <Action
+          label="Change password"
+          call={v3Write("auth/user/changepw", { name, password })}
+          done={`Changed the password of ${name}.`}
+          disabled={password === ""}
+          onDone={onDone}
+        />
+      </div>
+    </Form>
   );
 }
 
 function GiveRole({ user, roles, onDone }: OfUser & { readonly roles: readonly string[] }) {
   // The role root always exists, even if it is not in the list.
   const others = [...new Set([...roles, "root"])].filter((role) => !user.roles.includes(role));
-  const [chosen, setChosen] = useState("");
-  const role = others.includes(chosen) ? chosen : (others[0] ?? "");
   if (others.length === 0) return null;
   return (
     <OpenDialog trigger="Grant role …" title={`Grant a role to ${user.name}`}>
       {(close) => (
-        <Form>
-          <Choice label="Role" value={role} options={Object.fromEntries(others.map((one) => [one, one]))} onInput={setChosen} />
-          <div class="bar">
-            <Action
-              label="Grant"
-              call={v3Write("auth/user/grant", { user: user.name, role })}
-              done={`Granted the role ${role} to ${user.name}.`}
-              onDone={() => {
-                close();
-                onDone();
-              }}
-            />
-          </div>
-        </Form>
+        <RoleForm
+          user={user}
+          others={others}
+          onDone={() => {
+            close();
+            onDone();
+          }}
+        />
       )}
     </OpenDialog>
+  );
+}
+
+/** What a role allows, as texts. */
+async function allowedBy(role: string, signal?: AbortSignal): Promise<readonly string[]> {
+  if (role === "") return [];
+  return role === "root" ? ["full access"] : (await permissionsOf(role, signal)).map(permissionText);
+}
+
+function RoleForm({ user: { name }, others, onDone }: OfUser & { readonly others: readonly string[] }) {
+  const [chosen, setChosen] = useState("");
+  const role = others.includes(chosen) ? chosen : "";
+  const { value: allowed, error } = usePoll((signal) => allowedBy(role, signal), Infinity, role);
+  const unless = async (): Promise<string | undefined> => {
+    if ((await rolesOf(name)).includes(role)) return `${name} already has this role`;
+    return unlessChanged(`the permissions of ${role}`, allowed ?? [], () => allowedBy(role))();
+  };
+  return (
+    <Form>
+      <Choice
+        label="Role"
+        value={role}
+        options={{ "": "Choose …", ...Object.fromEntries(others.map((one) => [one, one])) }}
+        onInput={setChosen}
+      />
+      {role !== "" && allowed !== undefined && <p>It allows: {allowed.join(", ") || "nothing yet"}.</p>}
+      {error !== undefined && <Failure error={error} />}
+      <div class="bar">
+        <Action
+          label="Grant"
+          call={{ ...v3Write("auth/user/grant", { user: name, role }), unless }}
+          done={`Granted the role ${role} to ${name}.`}
+          disabled={role === "" || allowed === undefined}
+          onDone={onDone}
+        />
+      </div>
+    </Form>
   );
 }

@@ -19,6 +19,7 @@ const WAIT_MS = 5_000;
 
 /** undefined: no member has given a report, for example because the user has not signed in. */
 export const diagnosis = valueSignal<Diagnosis | undefined>(undefined);
+token.subscribe(() => (diagnosis.value = undefined));
 
 /** A member's own report, with the verdict and the members as `diagnosis` has them. */
 export function diagnosed(report: Incident): Incident {

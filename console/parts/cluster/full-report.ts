@@ -3,12 +3,14 @@ import { signal as valueSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { Incident } from "../../../diagnosis/incident.ts";
 import { send } from "../../api.ts";
+import { token } from "../../state.ts";
 import { type Polled, usePoll } from "../poll.ts";
 
 /** The report scans services and queues, so it is read less often than the brief one. */
 const EVERY_MS = 10_000;
 
 export const fullReport = valueSignal<Polled<Incident>>({});
+token.subscribe(() => (fullReport.value = {}));
 const refreshes = valueSignal(0);
 
 /** @throws QuorateError */

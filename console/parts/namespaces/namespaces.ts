@@ -1,8 +1,8 @@
 /** The admin API of namespaces, and switching between their consoles. */
 import { signal as valueSignal } from "@preact/signals";
 import type { FailureCounts } from "../../../diagnosis/incident.ts";
-import { type ApiCall, endpoints, send } from "../../api.ts";
-import { CLUSTER, NAMESPACE, NAMESPACE_PATH, STORE } from "../../base.ts";
+import { type ApiCall, send, storeUrl } from "../../api.ts";
+import { CLUSTER, NAMESPACE } from "../../base.ts";
 import { storageName, token, user } from "../../state.ts";
 
 /** The name under which the default store is shown and addressed. */
@@ -44,9 +44,7 @@ export function adminSession(): Session {
 
 /** A request that follows the page to another member. @param path after `/admin/namespaces` */
 function adminCall(path: string): ApiCall {
-  const [member = STORE] = endpoints.value;
-  const at = endpoints.value.includes(STORE) ? CLUSTER : member.slice(0, member.length - NAMESPACE_PATH.length);
-  return { method: "GET", path: `/admin/namespaces${path}`, at, token: adminSession().token };
+  return { method: "GET", path: `/admin/namespaces${path}`, at: storeUrl(undefined), token: adminSession().token };
 }
 
 /** Lists namespaces by name. Members answer from their own state, so this needs no leader. @throws QuorateError */
@@ -57,6 +55,17 @@ export function listNamespaces(after: string, limit: number, signal?: AbortSigna
 /** The first namespaces, without their failures, which take a scan. @throws QuorateError */
 export const firstNamespaces = (limit: number, signal: AbortSignal): Promise<NamespacePage> =>
   send(adminCall(`?limit=${limit}&serializable`), signal);
+
+/** The names of all namespaces. @throws QuorateError */
+export async function namespaceNames(signal?: AbortSignal): Promise<readonly string[]> {
+  const names: string[] = [];
+  for (let more = true; more;) {
+    const page = await send<NamespacePage>(adminCall(`?after=${encodeURIComponent(names.at(-1) ?? "")}`), signal);
+    names.push(...page.namespaces.map(({ name }) => name));
+    ({ more } = page);
+  }
+  return names;
+}
 
 /** @throws QuorateError */
 export const statusOf = (name: string, signal: AbortSignal): Promise<ListedNamespace> => send(adminCall(`/${name}`), signal);

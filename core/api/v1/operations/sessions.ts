@@ -14,7 +14,7 @@ import { operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
 import { RequestCredentials } from "../framework/request-credentials.ts";
 import type { V1Services } from "../framework/services.ts";
-import { contextAs } from "../../../leader/job-context.ts";
+import { contextAs } from "../../../leader/runner-context.ts";
 import { GROUPS } from "./operation-groups.ts";
 import { checkRoomFor } from "./tokens.ts";
 
