@@ -1,4 +1,4 @@
-/** A text of any length in a table, where only three lines fit. A dialog shows all of it. */
+/** A text of any length in a table, where only a few lines fit. A dialog shows all of it. */
 import { useState } from "preact/hooks";
 import { copyText } from "./copy-text.ts";
 import { Dialog } from "./dialog.tsx";
@@ -14,7 +14,7 @@ export function Excerpt({ text }: { readonly text: string }) {
   return (
     <>
       <Name text={text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)} …` : text} />{" "}
-      <button type="button" class="quiet" onClick={() => setOpen(true)}>
+      <button type="button" class="quiet show-all" onClick={() => setOpen(true)}>
         Show all
       </button>
       {isOpen && (

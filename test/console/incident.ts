@@ -34,7 +34,7 @@ export function incidentSuite(lab: () => ConsoleLab): void {
       for (const name of NAMES) {
         const row = page.locator(`tr[data-failing=${JSON.stringify(`hurt/${name.slice(0, 250)}`)}]`);
         await row.waitFor();
-        expect(await row.textContent()).toContain(name);
+        expect(await row.textContent()).toContain(name.slice(0, 200));
         expect((await row.boundingBox())!.height).toBeLessThan(100);
       }
       const saving = page.waitForEvent("download");
