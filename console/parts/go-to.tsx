@@ -9,26 +9,39 @@ import { failureMessage } from "./failure.tsx";
 import { Icon, type IconName } from "./icon.tsx";
 import { isFolder, pageOf } from "./keys/key-page.ts";
 import { Name } from "./name.tsx";
-import { namesOf } from "./recipes/names-of.ts";
+import { NAMES_MAX, namesAt } from "./recipes/names-of.ts";
 import { isOffered } from "./offered.ts";
 import { usePoll } from "./poll.ts";
 
 const KEYS_SHOWN = 8;
-const NAMES_SHOWN = 6;
 
 interface Target {
   readonly icon: IconName;
   readonly text: string;
   readonly path: string;
+  /** Whether it leads to names that were not searched, and so is offered for any text. */
+  readonly isRest?: boolean;
 }
 
 const pages = PAGES.map(({ path, title }) => ({ icon: path, text: title, path }));
 
-/** Services, queues and configurations, which have a page each. */
+/** The kinds whose names have a page each, with their plurals. */
+const KINDS = [
+  ["services", "services"],
+  ["queues", "queues"],
+  ["config", "configurations"],
+] as const;
+
 async function namedNow(signal: AbortSignal): Promise<readonly Target[]> {
-  const kinds = ["services", "queues", "config"] as const;
-  const named = await Promise.all(kinds.map((kind) => namesOf(kind, signal)));
-  return named.flatMap((names, at) => names.map((name) => ({ icon: kinds[at]!, text: name, path: `${kinds[at]}/${nameSegment(name)}` })));
+  const named = KINDS.map(async ([kind, plural]): Promise<Target[]> => {
+    const { names, last } = await namesAt(kind, signal);
+    const rest = { icon: kind, text: `Only the first ${NAMES_MAX} ${plural} were searched. Show all`, path: `${kind}/`, isRest: true };
+    return [
+      ...names.map((name) => ({ icon: kind, text: name, path: `${kind}/${nameSegment(name)}` })),
+      ...(last === undefined ? [] : [rest]),
+    ];
+  });
+  return (await Promise.all(named)).flat();
 }
 
 /** Folders and keys that begin with the text. */
@@ -50,9 +63,10 @@ export function GoTo({ onClose }: { readonly onClose: () => void }) {
   const has = (target: Target): boolean => target.text.toLowerCase().includes(text.toLowerCase());
   const found: readonly Target[] = [
     ...pages.filter((target) => isOffered(target.icon) && has(target)),
-    ...(text === "" ? [] : (named.value ?? []).filter(has).slice(0, NAMES_SHOWN)),
+    ...(text === "" ? [] : (named.value ?? []).filter((target) => !target.isRest && has(target))),
     ...(keys.last ?? []).filter((key) => key.text.startsWith(text)), // results for the previous text remain until the new ones arrive
     ...(text === "" ? [] : [{ icon: "search" as const, text: `Search all keys for “${text}”`, path: `keys/search/${nameSegment(text)}` }]),
+    ...(text === "" ? [] : (named.value ?? []).filter((target) => target.isRest)),
   ];
   const now = Math.min(at, found.length - 1);
   useEffect(() => chosen.current?.scrollIntoView({ block: "nearest" }), [now]);

@@ -117,6 +117,11 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
     await lab.page.getByRole("rowheader", { name: "z/150" }).waitFor();
     expect([...first, ...(await rows.allInnerTexts())]).toEqual(names);
     expect(await lab.button("Next").isDisabled()).toBe(true);
+
+    await lab.page.keyboard.press("Control+k");
+    await dialog().getByRole("combobox").fill("z/150");
+    await lab.page.getByRole("option", { name: `Only the first 50 ${place}` }).click();
+    await lab.page.getByRole("rowheader", { name: "z/100" }).waitFor();
   });
 
   describe("a value edited as YAML", () => {

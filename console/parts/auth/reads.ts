@@ -16,7 +16,7 @@ export async function permissionsOf(role: string, signal?: AbortSignal): Promise
  * Returns an `ApiCall.unless` that compares a list with what was shown, because requests for users and roles cannot be conditional.
  * @param what a plural, such as "the roles of ann"
  */
-export function unlessChanged(
+export function unlessListChanged(
   what: string,
   shown: readonly string[],
   read: () => Promise<readonly string[]>,

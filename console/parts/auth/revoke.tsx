@@ -10,7 +10,7 @@ import { failureMessage } from "../failure.tsx";
 import { Field, Form } from "../form.tsx";
 import { DEFAULT_STORE, namespaceNames } from "../namespaces/namespaces.ts";
 import { usePoll } from "../poll.ts";
-import { unlessChanged } from "./reads.ts";
+import { unlessListChanged } from "./reads.ts";
 
 const EVERY_MS = 3_000;
 const REVOKE = { method: "POST", path: "/v1/tokens/revoke", repeatable: true } as const;
@@ -49,7 +49,7 @@ export function Revoke() {
   const isLoading = value === undefined && error === undefined;
   const everywhere = (call: ApiCall): ApiCall => ({
     ...call,
-    ...(value !== undefined && { unless: unlessChanged("the namespaces", others, otherStores) }),
+    ...(value !== undefined && { unless: unlessListChanged("the namespaces", others, otherStores) }),
     also: { at: others.map(storeUrl), send: () => sendToAll(call, others) },
   });
   const places =

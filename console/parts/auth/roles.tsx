@@ -11,7 +11,7 @@ import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { useEntryFields } from "./entry-fields.tsx";
 import { PERMISSIONS, type Permission, permissionText } from "./permission.ts";
-import { permissionsOf, unlessChanged } from "./reads.ts";
+import { permissionsOf, unlessListChanged } from "./reads.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 
@@ -30,7 +30,9 @@ async function rolesNow(signal: AbortSignal): Promise<readonly Role[]> {
 
 /** Stops a request unless the role still has these permissions. */
 const unlessRoleChanged = ({ role, permissions }: Role): (() => Promise<string | undefined>) =>
-  unlessChanged(`the permissions of ${role}`, permissions.map(permissionText), async () => (await permissionsOf(role)).map(permissionText));
+  unlessListChanged(`the permissions of ${role}`, permissions.map(permissionText), async () =>
+    (await permissionsOf(role)).map(permissionText),
+  );
 
 export function Roles() {
   const [reloads, setReloads] = useState(0);

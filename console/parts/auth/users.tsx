@@ -8,7 +8,7 @@ import { Choice, Field, Form } from "../form.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { permissionText } from "./permission.ts";
-import { permissionsOf, rolesOf, unlessChanged } from "./reads.ts";
+import { permissionsOf, rolesOf, unlessListChanged } from "./reads.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 
@@ -69,7 +69,7 @@ export function Users() {
                   label="Remove"
                   call={{
                     ...v3Write("auth/user/delete", { name: user.name }),
-                    unless: unlessChanged(`the roles of ${user.name}`, user.roles, () => rolesOf(user.name)),
+                    unless: unlessListChanged(`the roles of ${user.name}`, user.roles, () => rolesOf(user.name)),
                   }}
                   done={`Removed ${user.name}.`}
                   onDone={reload}
@@ -210,7 +210,7 @@ function RoleForm({ user: { name }, others, onDone }: OfUser & { readonly others
   const { value: allowed, error } = usePoll((signal) => allowedBy(role, signal), Infinity, role);
   const unless = async (): Promise<string | undefined> => {
     if ((await rolesOf(name)).includes(role)) return `${name} already has this role`;
-    return unlessChanged(`the permissions of ${role}`, allowed ?? [], () => allowedBy(role))();
+    return unlessListChanged(`the permissions of ${role}`, allowed ?? [], () => allowedBy(role))();
   };
   return (
     <Form>

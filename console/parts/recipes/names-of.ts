@@ -8,9 +8,6 @@ import { readableUnder } from "../keys/readable-ranges.ts";
 /** Names in a part. */
 export const NAMES_MAX = 50;
 
-/** @param kind segment after `/quorate/` */
-export const namesOf = async (kind: string, signal: AbortSignal): Promise<readonly string[]> => (await namesAt(kind, signal)).names;
-
 /** A part of the names. */
 export interface Names {
   readonly names: readonly string[];
@@ -20,7 +17,7 @@ export interface Names {
   readonly last: string | undefined;
 }
 
-/** Like `namesOf`, for any part of the names. */
+/** @param kind segment after `/quorate/` @param after the `last` of the part before */
 export async function namesAt(kind: string, signal: AbortSignal, after = ""): Promise<Names> {
   const names: string[] = [];
   let [asOf, last] = [0, after];
