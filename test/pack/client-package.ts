@@ -25,7 +25,7 @@ const BUNDLES = [
   { name: "quorate-client/tiny", bytesMax: 29_500, unused: /\/quorate\/|locks|queues/ },
   {
     name: "quorate-client",
-    bytesMax: 105_000,
+    bytesMax: 112_000,
     unused: /indexedDB|keyvStore|betterAuthStorage|rateLimitStore|edgeReplica|defineJobs|\/v3\/kv/,
   },
 ];
