@@ -2,6 +2,8 @@
 import { expect, test } from "vitest";
 import { AuthorisedMember } from "../../core/access/authorised-member.ts";
 import { judgeRecords, recordBytes } from "../../core/replica/record-space.ts";
+import { senderOf } from "../../core/api/v1/idempotency/idempotency-key.ts";
+import { sha256 } from "../../core/bytes/digest.ts";
 import { DEDUP_PREFIX } from "../../core/recipes/dedup.ts";
 import { keysUnder, readOf } from "../../core/recipes/requests.ts";
 import type { Member } from "../../core/replica/member.ts";
@@ -53,6 +55,18 @@ test("a single record answers the repeats of its owner, and does not suppress an
     for (const member of [0, 1, 2])
       for (const caller of [{}, signIn("root")]) totals.push(await (await add(cluster, "same", member, caller)).json());
     expect(totals).toMatchObject([1, 2, 1, 2, 1, 2].map((value) => ({ value })));
+  }));
+
+test("the two records that a release before 0.10 has stored for a key apply to their owner alone", () =>
+  V1Cluster.run(async (cluster) => {
+    await add(cluster, "model");
+    const { key, value } = recordsIn(cluster).at(-1)!;
+    const shared = key.replace(await sha256("model"), await sha256("old"));
+    const own = `${shared}/${(await sha256(senderOf({ user: "root" }))).slice(0, 32)}`;
+    const success = [shared, own].map((name) => ({ op: "put", key: name, value }));
+    expect((await cluster.request("POST", "/v1/txn", { success }, signIn("root"))(0)).status).toBe(200);
+    const totals = [await (await add(cluster, "old", 0, signIn("root"))).json(), await (await add(cluster, "old")).json()];
+    expect(totals).toMatchObject([{ value: 1 }, { value: 2 }]);
   }));
 
 test("at half of the quota, only additions with a new key are refused, until older keys expire", () =>
