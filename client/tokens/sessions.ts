@@ -1,2 +1,2 @@
 /** Tells the token of a session from other tokens, for the console. */
-export { isSessionToken } from "../../core/tokens/scoped-token.ts";
+export { isSessionToken } from "../../core/tokens/session-mark.ts";

@@ -24,7 +24,7 @@ import type { Credentials } from "./credentials.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 import type { KeyRange } from "../store/command.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
-import { isSessionToken } from "../tokens/scoped-token.ts";
+import { isSessionToken } from "../tokens/session-mark.ts";
 import type { QueueMeters } from "../flow/queue-meter.ts";
 import { Semaphore } from "../flow/semaphore.ts";
 import { type Audit, AuditedMember } from "./audited-member.ts";

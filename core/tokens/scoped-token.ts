@@ -70,14 +70,6 @@ export function isScopedToken(text: string): boolean {
   return text.startsWith(`${MARK}.`);
 }
 
-/** Precedes the token of a session, which otherwise has the form of a scoped one. */
-export const SESSION_MARK = "s";
-
-/** Whether a text looks like the token of a session. */
-export function isSessionToken(text: string): boolean {
-  return text.startsWith(`${SESSION_MARK}${MARK}.`);
-}
-
 /** Rejects a new token that is too long to be accepted. @param chars a lower bound of its length @throws QuorateError badField */
 export function checkTokenLength(chars: number): void {
   if (chars > TOKEN_CHARS_MAX)

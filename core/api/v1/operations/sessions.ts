@@ -3,7 +3,7 @@ import * as z from "zod";
 import { errAuthNotEnabled, errBadField, errUnsupported } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
-import { isSessionToken } from "../../../tokens/scoped-token.ts";
+import { isSessionToken } from "../../../tokens/session-mark.ts";
 import { checkUnscoped } from "../../../access/authorised-member.ts";
 import { checkUser } from "../../../access/before-proposing.ts";
 import { nameOf } from "../../../access/caller.ts";
