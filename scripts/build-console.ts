@@ -14,6 +14,15 @@ const WITHOUT_NODE_TRANSPORT: Plugin = {
     })),
 };
 
+/** The first view only formats JSON. Through the package's entry, it would also load the parser that the configuration page uses. */
+const FORMATTER_ALONE: Plugin = {
+  name: "formatter-alone",
+  setup: (bundler) =>
+    bundler.onResolve({ filter: /^jsonc-parser$/ }, ({ importer, kind, resolveDir }) =>
+      basename(importer) === "format.ts" ? bundler.resolve("jsonc-parser/lib/esm/impl/format.js", { kind, resolveDir }) : undefined,
+    ),
+};
+
 /** @returns the files by name, served as `/console/NAME`. The page names the others relative to `/console/` */
 export async function buildConsole(): Promise<ReadonlyMap<string, Uint8Array>> {
   const worker = await built(["shared-worker.ts"], { format: "iife" });
@@ -53,7 +62,7 @@ async function built(names: readonly string[], options: BuildOptions): Promise<R
     minify: true,
     target: "es2022",
     platform: "browser",
-    plugins: [WITHOUT_NODE_TRANSPORT],
+    plugins: [WITHOUT_NODE_TRANSPORT, FORMATTER_ALONE],
     legalComments: "none",
     entryNames: "assets/[name]-[hash]",
     outdir: "/",
