@@ -119,10 +119,7 @@ const FREE_BYTES_MIN = 512 * 1024 * 1024;
 /** Below this, an alarm is attributed to the disk and not to the quota, because the log preallocates 32 MiB. */
 const FULL_BYTES = 32 * 1024 * 1024;
 
-/**
- * A member that sends nothing for this long after a status request may be suspended. Releases before 0.2 reject the request, which also
- * counts as a response.
- */
+/** A member that sends nothing for this long after a status request may be suspended. */
 const SILENT_MS = 900;
 
 type Diagnosis = Omit<IncidentReport, "members">;

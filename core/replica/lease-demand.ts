@@ -1,4 +1,4 @@
-/** Tells from a command how many leases it may grant, and what for. This also works for commands that a release before 0.8 forwards. */
+/** Tells from a command how many leases it may grant, and what for. */
 import type { LeaseGrant, LeaseId, Operation, StoreCommand, TxnRequest } from "../store/command.ts";
 import { isDataTtl } from "../store/lease/lease-capacity.ts";
 import { isSharedLease } from "../store/lease/shared-lease-ids.ts";

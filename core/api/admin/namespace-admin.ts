@@ -26,7 +26,7 @@ export interface NamespaceStatus {
   readonly compactedRevision: number;
   readonly keys: number;
   readonly leases: number;
-  /** Those that count against `maxLeases`: not those of revocations, or those that recipes share. Releases before 0.8 omit it. */
+  /** Those that count against `maxLeases`: not those of revocations, or those that recipes share. */
   readonly countedLeases?: number;
   /** Open watches on the member that replies. */
   readonly watches: number;

@@ -131,7 +131,7 @@ async function untilAllLeft(context: RecipeContext, round: Round, generation: nu
   await within(context.host, [signal], optionalMs(wait, "wait"), untilEmpty, () => {
     throw errOthersInside(round.name, generation);
   });
-  // The last party has deleted the mark, unless it has crashed or is of a release before 0.3.
+  // The last party has deleted the mark, unless it has crashed.
   const ready = oneKey(readyKey(round, generation));
   if ((await readKeys(context, readOf(ready))).kvs.length > 0) await commit(context, txnOf([], [deleteOp(ready)]));
 }

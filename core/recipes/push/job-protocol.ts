@@ -3,7 +3,7 @@
  * status before it ends. docs/recipes/push.md specifies the protocol.
  */
 
-/** The store sends this header with the value `jobs` if the target has that protocol. Releases before 0.5 read only the status. */
+/** The store sends this header with the value `jobs` if the target has that protocol. */
 export const PROTOCOL_HEADER = "quorate-protocol";
 /** A store that can wait for any number of responses sends this header with the value `optional`. One on Workers can wait for only six. */
 export const EARLY_RESPONSE_HEADER = "quorate-early-response";

@@ -1,8 +1,8 @@
 /**
  * The keys that the compacted revision has deleted. A watch may start at that revision, and needs them after their tombstones are freed.
  *
- * They are kept beside the versions until the next compaction, and count neither for the quota nor for any hash. Members that have them
- * therefore agree with members of releases before 0.3, which do not.
+ * They are kept beside the versions until the next compaction, and count neither for the quota nor for any hash. A member that lacks them,
+ * because its snapshot is from a release before 0.3, therefore agrees with the others.
  */
 import { type Bytes, bytesFrom, writeBytes } from "../../bytes/bytes.ts";
 

@@ -65,7 +65,7 @@ interface ListOptions extends Pick<RecipeRetryOptions, "until"> {
 interface CachedTag extends Tagged {
   /** Of the prefixes, before the list was read. */
   readonly version: number;
-  /** What readers get. They may also send `etag`, which the SDK and releases before 0.8 give them. */
+  /** What readers get. They may also send `etag`, which the SDK gives them. */
   readonly fullEtag: string;
 }
 

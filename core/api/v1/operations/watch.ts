@@ -87,7 +87,7 @@ export interface WatchParams extends Keys {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly prev: boolean;
-  /** In the query of a WebSocket, requests `progress` events. Releases before 0.5 ignore it, but would refuse a new parameter. */
+  /** In the query of a WebSocket, requests `progress` events. */
   readonly wait?: number | undefined;
 }
 
@@ -160,7 +160,6 @@ async function stream(call: WatchCall): Promise<ApiReply> {
   const params = { ...call.query, after: lastEventId(call.request) ?? call.query.after };
   await yieldIfBehind(call, params.after);
   checkWatch(call, params);
-  // Releases before 0.3 ignore `wait` in a stream, but would refuse a new parameter.
   const pingMs = call.query.wait ? heartbeatFor(call.query.wait) : undefined;
   const progress = new WatchProgress(call);
   const heartbeat = progressReports(call, progress, params.after ?? 0);
