@@ -130,5 +130,14 @@ describe.skipIf(chromiumProgram === undefined)("lists of keys", () => {
       const env = { ...process.env, TOKEN: token };
       expect(execFileSync("sh", ["-ec", command.replaceAll(/^curl/gm, "curl -sf")], { env, encoding: "utf8" })).toContain(found);
     });
+
+    test("a later grant adds its keys without a reload", async () => {
+      await lab.put("later/one", "1");
+      await lab.open("keys", { user: "ann" });
+      await expectRows("data-folder", ["app/", "other/"]);
+      await lab.v3("auth/role/grant", { name: "reader", perm: { permType: "READ", key: btoa("later/one") } });
+      const afterChange = () => lab.put("app/color", "1").then(() => lab.rows("data-folder"));
+      await expect.poll(afterChange, { interval: 500 }).toEqual(["app/", "later/", "other/"]);
+    });
   });
 });

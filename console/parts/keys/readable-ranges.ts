@@ -13,6 +13,9 @@ import { type Range, disjoint, under } from "./ranges.ts";
 
 const ALL: Range = { key: ZERO, end: ZERO };
 
+/** How long the ranges of a restricted user are cached. */
+const RESTRICTED_MS = 5_000;
+
 /** The keys that the user may read, for each token. */
 const known = new Map<string, Promise<readonly Range[]>>();
 
@@ -22,8 +25,9 @@ function readableRanges(): Promise<readonly Range[]> {
   if (found === undefined) {
     known.clear();
     known.set(of, (found = of === "" ? Promise.resolve([ALL]) : findRanges()));
-    // Failures are not cached.
-    found.catch(() => void known.delete(of));
+    const forget = (): void => void known.delete(of);
+    // A restricted user may be granted more. Failures are not cached.
+    found.then(([first]) => first !== ALL && user.value !== "" && setTimeout(forget, RESTRICTED_MS), forget);
   }
   return found;
 }
