@@ -9,8 +9,7 @@ import { type Schedule, ScheduleTable } from "../parts/recipes/schedule-table.ts
 
 const EVERY_MS = 2_000;
 const SCHEDULES: ApiCall = { method: "GET", path: "/v1/schedules" };
-/** It is only shown. With `path` first, the access test does not take it for an action. */
-const EXAMPLE: ApiCall = { path: "/v1/schedules/nightly", body: { cron: "30 4 * * *", queue: "reports" }, method: "PUT" };
+const EXAMPLE: ApiCall = { method: "PUT", path: "/v1/schedules/nightly", body: { cron: "30 4 * * *", queue: "reports" } };
 
 export function Schedules() {
   const [reloads, setReloads] = useState(0);

@@ -11,6 +11,7 @@ import { publishConfig, setConfigSchema } from "../recipes/config/config.ts";
 import { addToCounter, deleteCounter, setCounter } from "../recipes/counters/counter.ts";
 import { campaign } from "../recipes/locks/election.ts";
 import { checkFence } from "../recipes/locks/fence.ts";
+import * as recipes from "../../client/operations/recipes-here.ts";
 import { Membership } from "../../client/registry/membership.ts";
 import { resetLimit, setLimit, takeFromLimit } from "../recipes/counters/limit.ts";
 import { acquireLock } from "../recipes/locks/lock.ts";
@@ -83,7 +84,7 @@ function clientOf(allow?: string): RecipeContext {
     randomBytes: (count: number) => crypto.getRandomValues(new Uint8Array(count)),
     background: () => {},
   };
-  return { store, host };
+  return { store: Object.assign(store, { recipes }), host };
 }
 
 type Action = (context: RecipeContext) => Promise<unknown>;

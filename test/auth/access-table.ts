@@ -327,7 +327,8 @@ export const HTTP_DOORS: Readonly<Record<string, Door>> = {
 
 /** The console's write actions, each with the call above that it uses. */
 export const CONSOLE_ACTIONS: Readonly<Record<string, string>> = {
-  "Write or delete a key, release a lock, remove an instance": "KV.Txn",
+  "Write or delete a key": "POST /v1/txn",
+  "Open a barrier, remove an instance": "KV.Txn",
   "End a lease": "Lease.LeaseRevoke",
   "Withdraw an alarm": "Maintenance.Alarm",
   "Move the leadership": "Maintenance.MoveLeader",

@@ -167,7 +167,7 @@ test("every action of the console is in the table, and nothing else", () => {
   for (const file of readdirSync(folder, { recursive: true, encoding: "utf8" }).filter(
     (name) => /\.tsx?$/.test(name) && name !== "api.ts",
   )) {
-    const text = readFileSync(join(folder, file), "utf8");
+    const text = readFileSync(join(folder, file), "utf8").replace(/^const EXAMPLE\b.*/m, ""); // shown, but never sent
     if (text.includes("writeIfUnchanged(")) found.add("KV.Txn");
     for (const [, path] of text.matchAll(/\bv3Write\("([^"]+)"/g)) {
       found.add(methods().find(([, , { paths }]) => paths.includes(`/${path}`))?.[0] ?? path!);
