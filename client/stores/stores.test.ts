@@ -5,6 +5,7 @@ import { Keyv } from "keyv";
 import { Keyv as Keyv5 } from "keyv-5";
 import { createStorage } from "unstorage";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { openTestEnv } from "../test-env.ts";
 import { setLogger } from "../tiny.ts";
 import { errPermissionDenied } from "../../core/errors.ts";
 import { startTestStore } from "../../test/helpers/deployed-test-store.ts";
@@ -122,6 +123,8 @@ describe("unstorage", () => {
     const storage = createStorage().mount("cache", nitroDriver({ base: "nitro/", ttl: 60 }));
     await store[Symbol.asyncDispose]();
     store = await TestStore.start({ fromEnv: true });
+    // An ended store leaves `fromEnv` closed, also for the next file in this process.
+    onTestFinished(() => void delete openTestEnv().target);
     await store.run(storage.setItem("cache:a", "1"));
     await store.advance(50_000);
     expect(store.keys()).toEqual({ "nitro/a": "1" });
