@@ -1,6 +1,6 @@
 /** Read-write locks, acquired and released with one request each. See core/recipes/locks/rwlock.ts. */
 import { type Bytes, ascii } from "../../core/bytes/bytes.ts";
-import { errConflict, isReason } from "../../core/errors.ts";
+import { errBadField, errConflict, isReason } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type HoldJson, type WaitQueueEntry, guardOf } from "../../core/recipes/session/hold.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
@@ -67,9 +67,15 @@ function toReader(context: RecipeContext, entry: WaitQueueEntry): Promise<WaitQu
   });
 }
 
-/** Takes over a lock that another process holds for writing. @throws QuorateError `sessionLost` */
+const WRITER_KEY = /^\/quorate\/rw\/.*w$/;
+
+/** Takes over a lock that another process holds for writing. @throws QuorateError `sessionLost`; `badField` for any other hold */
 export async function resumeWrite(context: RecipeContext, hold: HoldJson, signal?: AbortSignal): Promise<WriteHold> {
   refuseOptions("resumeWrite", signal, arguments[3]);
+  // `takeOver` explains input that has no key.
+  const key = (hold as Partial<HoldJson> | undefined)?.key;
+  if (typeof key === "string" && !WRITER_KEY.test(key))
+    throw errBadField("hold", "resumeWrite needs the hold of a writer: pass any other to resume");
   return new WriteHold(context, await takeOver(context, hold, signal), Number(hold.fence), toReader);
 }
 

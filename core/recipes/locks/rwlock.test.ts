@@ -142,6 +142,11 @@ describe("a read-write lock", () => {
     expect((await lab.run(downgradeRw(context(), "x", "11"))).mode).toBe("read"); // a retry
   });
 
+  test("a reader is not resumed as a writer", async () => {
+    const reader = await lab.run(read({ id: "11" }));
+    await expect(lab.run(resumeWrite(context(), reader.toJSON()))).rejects.toMatchObject({ reason: "badField" });
+  });
+
   test("any call can be lost: there is one entry, and nothing is left of it", async () => {
     const { expected, runs } = await withEachFault(
       async (fresh, client) => {

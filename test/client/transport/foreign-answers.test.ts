@@ -73,7 +73,7 @@ import { oneKey, readOf, txnOf } from "../../../core/recipes/requests.ts";
 
 const FOREIGN = ["{}", "[]", "null", '"ok"', "1", '{"status":"ok"}', '{"message":"Sign in"}', '{"lease":', "<h1>Sign in</h1>", ""];
 
-const HOLD = { key: "/quorate/rw/a/q/1r", created: 1, fence: "1", beside: [], lease: "7", ttlSeconds: 15 };
+const HOLD = { key: "/quorate/rw/a/q/1w", created: 1, fence: "1", beside: [], lease: "7", ttlSeconds: 15 };
 
 type Call = (q: Client) => Promise<unknown>;
 
