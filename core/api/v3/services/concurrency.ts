@@ -60,8 +60,8 @@ export interface Session {
 /** Operations per transaction, independent of the limit for client transactions. */
 const OPS_MAX = 3;
 
-/** How often the transaction that joins a queue contains its name. As in etcd, that transaction must fit into a request. */
-const NAME_COPIES = 8;
+/** etcd refuses a name if the transaction that joins its queue exceeds the size of a request. That has the name this often. */
+const NAME_COPIES = { mutex: 7, election: 3 } as const;
 
 export interface LeaseWaitQueuesOptions extends Omit<MemberStoreOptions, "maxTxnOps"> {
   readonly every: Every;
@@ -96,7 +96,8 @@ export class LeaseWaitQueues {
 
   /** Adds the lease's key to the queue, if missing. @throws QuorateError leaseNotFound, requestTooLarge, and transaction errors */
   async join(name: Bytes, lease: LeaseId, value: Bytes): Promise<Joined> {
-    if (NAME_COPIES * name.length + value.length > this.#options.maxRequestBytes) throw errRequestTooLarge();
+    const { kind, maxRequestBytes } = this.#options;
+    if (NAME_COPIES[kind] * name.length + value.length > maxRequestBytes) throw errRequestTooLarge();
     const result = await this.#store.txn(joining(prefixOf(name), lease, value));
     const { own, first } = afterJoining(result);
     const entry = { key: own.key, created: own.createRevision };

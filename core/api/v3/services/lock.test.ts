@@ -262,9 +262,12 @@ describe("election", () => {
   });
 });
 
-it.each(["/lock/lock", "/election/campaign"])("%s refuses a name whose transaction would exceed the size of a request", async (path) => {
+it.each([
+  ["/lock/lock", 220_000],
+  ["/election/campaign", 520_000],
+])("%s refuses a name of over %d bytes, as etcd 3.4 does", async (path, accepted) => {
   await grant("1");
   const join = (length: number) => call(path, { name: b64("a".repeat(length)), lease: "1" });
-  expect([await join(200_000), keys()]).toEqual([refusal("etcdserver: request is too large"), []]);
-  expect(await join(190_000)).toMatchObject({ at: "2" });
+  expect([await join(accepted + 10_000), keys()]).toEqual([refusal("etcdserver: request is too large"), []]);
+  expect(await join(accepted)).toMatchObject({ at: "2" });
 });
