@@ -39,7 +39,7 @@ export interface PageContents {
 }
 
 /** Matches modules of the recipes, which have the same name in client and core/recipes. */
-const recipe = (names: string): RegExp => new RegExp(`^(client|core/recipes)(/\\w+)?/(${names})(-operations)?$`);
+const recipe = (names: string): RegExp => new RegExp(`^(client|core/recipes)(?!/hono/)(/\\w+)?/(${names})(-operations)?$`);
 
 /** Other pages link to these properties instead of repeating them. */
 export const SHARED: Section = {
