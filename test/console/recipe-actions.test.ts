@@ -28,11 +28,23 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
       await lab.open(`queues/${label}`);
       expect(await confirmAfter(trigger, label, () => lab.addDeadLetters(label, "c", "d", "e"))).toContain("now 5 instead of 2");
       expect(await lab.q.queue(label).state()).toMatchObject({ dead: 5, visible: 0 });
-      await lab.page.getByText("5 dead", { exact: true }).waitFor();
+      await lab.page.reload();
       await lab.button(trigger).click();
       await lab.button(label, dialog()).click();
       await lab.page.getByText(done).waitFor();
       expect(await lab.q.queue(label).state()).toMatchObject({ dead: 0, visible });
+    });
+
+    test.each([
+      ["Retry all dead letters …", "Retry now"],
+      ["Purge dead letters …", "Purge"],
+    ])("%s, if another dead letter has taken the place of one", async (trigger, label) => {
+      const name = `swapped-${label.length}`;
+      await lab.addDeadLetters(name, "a");
+      await lab.open(`queues/${name}`);
+      const swap = () => v1("DELETE", `queues/${name}/dead`).then(() => lab.addDeadLetters(name, "b"));
+      expect(await confirmAfter(trigger, label, swap)).toContain("other dead letters have taken the place");
+      expect(await lab.q.queue(name).state()).toMatchObject({ dead: 1, visible: 0 });
     });
 
     test("a schedule that has got another queue is not run", async () => {
@@ -82,9 +94,9 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
   });
 
   test("a repeated purge with a count gets the same reply, and spares later dead letters", async () => {
-    const purge = async () =>
-      (await lab.shop.fetch("DELETE", "/v1/queues/twice/dead?count=1", undefined, { "idempotency-key": "k" })).json();
     await lab.addDeadLetters("twice", "a");
+    const path = `/v1/queues/twice/dead?count=1&revision=${(await lab.q.queue("twice").state()).revision}`;
+    const purge = async () => (await lab.shop.fetch("DELETE", path, undefined, { "idempotency-key": "k" })).json();
     expect(await purge()).toEqual({ count: 1 });
     await lab.addDeadLetters("twice", "b", "c");
     expect(await purge()).toEqual({ count: 1 });
@@ -146,11 +158,11 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
 
     test("has a warning for another type, and an error for a missing value", async () => {
       const field = await edit();
-      for (const text of ["", '{"retries": 4, "timeout": }']) {
+      for (const [text, error] of Object.entries({ "": "a value is missing", '{"retries": 4, "timeout": }': "Invalid JSON" })) {
         await field.fill("retries:4");
         await lab.page.getByText("This replaces an object with a string").waitFor();
         await field.fill(text);
-        await lab.page.getByText("a value is missing").waitFor();
+        await lab.page.getByText(error).waitFor();
         expect(await lab.button("Publish").isDisabled()).toBe(true);
       }
     });

@@ -33,7 +33,7 @@ interface FailedMessagesProps extends TotalsProps {
   readonly onMove: (cursors: readonly FailureCursor[]) => void;
 }
 
-/** The requests for all messages take the number that the dialog has shown. */
+/** The requests for all messages take the state that the dialog has shown. */
 function callsFor(queue: string) {
   const path = `/v1/queues/${encodeURIComponent(queue)}`;
   /** Retries become due all the time, so fewer of them are no reason to stop. */
@@ -41,13 +41,14 @@ function callsFor(queue: string) {
     const { count } = await send<Counted>(getQueue(`${encodeURIComponent(queue)}/retries/count`));
     return count > shown ? `the number of retries is now ${count} instead of ${shown}` : undefined;
   };
+  const seen = ({ dead, revision }: QueueState): string => `count=${dead}&revision=${revision}`;
   // The access test finds the console's requests by these literals.
   return {
     retryOne: (id: string, isDead: boolean): ApiCall =>
       isDead ? { method: "POST", path: `${path}/dead/${id}/redrive` } : { method: "POST", path: `${path}/retries/${id}/run` },
     runRetries: (count: number): ApiCall => ({ method: "POST", path: `${path}/retries/run`, unless: () => unlessMore(count) }),
-    retryDead: (count: number): ApiCall => ({ method: "POST", path: `${path}/dead/redrive?count=${count}` }),
-    purgeDead: (count: number): ApiCall => ({ method: "DELETE", path: `${path}/dead?count=${count}` }),
+    retryDead: (state: QueueState): ApiCall => ({ method: "POST", path: `${path}/dead/redrive?${seen(state)}` }),
+    purgeDead: (state: QueueState): ApiCall => ({ method: "DELETE", path: `${path}/dead?${seen(state)}` }),
   };
 }
 
@@ -117,7 +118,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
             title={`Retry the dead letters of ${inText(queue)}?`}
             label="Retry now"
             danger={false}
-            call={calls.retryDead(state.dead)}
+            call={calls.retryDead(state)}
             done={(reply) => `Returned ${countIn(reply)} to the queue.`}
             onDone={onDone}
           >
@@ -127,7 +128,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
             trigger="Purge dead letters …"
             title={`Purge the dead letters of ${inText(queue)}?`}
             label="Purge"
-            call={calls.purgeDead(state.dead)}
+            call={calls.purgeDead(state)}
             done={(reply) => `Purged ${countIn(reply)}.`}
             onDone={onDone}
           >

@@ -18,7 +18,8 @@ import {
 } from "../../../../recipes/queues/queue-state.ts";
 import { keysUnder, readOf } from "../../../../recipes/requests.ts";
 import { afterWrite } from "../../../../recipes/retry.ts";
-import { errAbsent, errPreconditionFailed } from "../../../../errors.ts";
+import { type QuorateError, errAbsent, errPreconditionFailed } from "../../../../errors.ts";
+import type { RangeRequest } from "../../../../store/command.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../../local-store/member-store.ts";
 import { recordStart, stepOf } from "../../idempotency/start-revision.ts";
@@ -179,13 +180,16 @@ const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
   },
 }));
 
-const countQuery = z.object({
-  count: z.coerce
-    .number()
-    .pipe(z.int().min(0))
-    .optional()
-    .describe("Returns 412, and changes nothing, unless there are exactly this many dead letters."),
-});
+const seenNumber = z.coerce.number().pipe(z.int().min(0)).optional();
+const seenQuery = z
+  .object({
+    count: seenNumber.describe("`dead` of the queue's state. Returns 412, and changes nothing, unless the same letters are still dead."),
+    revision: seenNumber.describe("`revision` of that state."),
+  })
+  .refine(({ count, revision }) => (count === undefined) === (revision === undefined), "count and revision must be given together");
+
+/** The dead letters that the caller has seen. A number alone would miss one that has taken the place of another. */
+type Seen = z.output<typeof seenQuery>;
 
 type MessageCall = Call<{ name: string; id?: string }>;
 
@@ -194,20 +198,26 @@ async function firstRevision({ params: { name }, store, once }: MessageCall): Pr
   return once === undefined ? 0 : (await recordStart(store, once, queueKey(name, STATE.dead))).revision;
 }
 
-/** @returns a revision at which the queue has this many dead letters @throws QuorateError preconditionFailed */
-async function revisionWithCount(call: MessageCall, expected: number): Promise<number> {
+/** @returns a revision at which the queue has the dead letters that were seen @throws QuorateError preconditionFailed, compacted */
+async function revisionAsSeen(call: MessageCall, seen: Seen): Promise<number> {
+  const all = keysUnder(queueKey(call.params.name, STATE.dead));
+  const read = (more: Partial<RangeRequest>) => call.context.store.range(readOf(all, more), { signal: call.signal });
+  const changed = (how: string): QuorateError => errPreconditionFailed(`nothing was changed, because ${how}`, 0);
   const first = await firstRevision(call);
-  const request = readOf(keysUnder(queueKey(call.params.name, STATE.dead)), { revision: first, countOnly: true });
-  const { count, revision } = await call.context.store.range(request, { signal: call.signal });
-  if (count !== expected)
-    throw errPreconditionFailed(`nothing was changed, because the number of dead letters is now ${count} instead of ${expected}`, 0);
-  return first || revision;
+  const { count, revision } = await read({ revision: first, countOnly: true });
+  if (count !== seen.count) throw changed(`the number of dead letters is now ${count} instead of ${seen.count}`);
+  // The state also counts messages whose last delivery has timed out, which are moved only later.
+  const movedLater = Math.max(0, count - (await read({ revision: seen.revision!, countOnly: true })).count);
+  const asOf = first || revision;
+  const { kvs } = await read({ revision: asOf, minModRevision: seen.revision! + 1, keysOnly: true, limit: movedLater + 1 });
+  if (kvs.length > movedLater) throw changed("other dead letters have taken the place of some");
+  return asOf;
 }
 
 /** @returns the number of messages. A repeat counts those that were dead at the first delivery */
-function redrive(call: MessageCall, expected?: number): Promise<number> {
+function redrive(call: MessageCall, seen: Seen = {}): Promise<number> {
   const { params, context, signal } = call;
-  const asOf = (): Promise<number> => (expected === undefined ? firstRevision(call) : revisionWithCount(call, expected));
+  const asOf = (): Promise<number> => (seen.count === undefined ? firstRevision(call) : revisionAsSeen(call, seen));
   return redriveDead(context, params.name, { id: params.id, asOf, signal });
 }
 
@@ -216,10 +226,10 @@ const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
   ...REDRIVE,
   summary: "Retries all dead letters: they return to the queue as new messages.",
   params,
-  query: countQuery,
+  query: seenQuery,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
-  handle: async (call) => json(200, { count: await redrive(call, call.query.count) }),
+  handle: async (call) => json(200, { count: await redrive(call, call.query) }),
 }));
 
 const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
@@ -242,14 +252,13 @@ const purge = operation("DELETE", `${PATH}/dead`, () => ({
   summary: "Deletes the dead letters.",
   description: "A repetition with the same `Idempotency-Key` within an hour gets the same number.",
   params,
-  query: countQuery,
+  query: seenQuery,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
   handle: async (call) => {
     const { context, services, once, signal } = call;
     const { name } = call.params;
-    const expected = call.query.count;
-    const asOf = expected === undefined ? undefined : () => revisionWithCount(call, expected);
+    const asOf = call.query.count === undefined ? undefined : () => revisionAsSeen(call, call.query);
     // The count takes the request's own session.
     const options: MemberTxnOptions = { signal, session: once && stepOf(once, asOf === undefined ? 0 : 1) };
     const count = await purgeDead(context, name, options, asOf);
