@@ -23,26 +23,35 @@ export async function jsonOf(text: string): Promise<string> {
     Scalar: (role, node) => {
       const { source = "", tag } = node;
       if (node.value === null && source === "") refuse(node, MISSING);
-      if (typeof node.value !== "number") return;
-      if (role !== "key" && !isExactYamlNumber(source, tag !== undefined)) refuse(node, INEXACT_YAML_NUMBER);
-      node.value = role === "key" ? source : `${NUMBER}${source}`;
+      if (role === "key") {
+        const name = typeof node.value === "number" ? source : node.value;
+        node.value = typeof name === "string" && /^\d+$/.test(name) ? KEY + name : name;
+      } else if (typeof node.value === "number") {
+        if (!isExactYamlNumber(source, tag !== undefined)) refuse(node, INEXACT_YAML_NUMBER);
+        node.value = NUMBER + source;
+      }
     },
   });
-  return JSON.stringify(document.toJS()).replaceAll(new RegExp(`"${NUMBER}([^"]+)"`, "g"), "$1");
+  return JSON.stringify(document.toJS())
+    .replaceAll(KEY, "")
+    .replaceAll(new RegExp(`"${NUMBER}([^"]+)"`, "g"), "$1");
 }
 
-/** YAML would read the comments of JSON as parts of names and values. @throws SyntaxError for invalid JSON with comments */
+/**
+ * Text that begins like JSON must be JSON, because YAML reads most typing errors in it as strings, and its comments as parts of values.
+ * @throws SyntaxError
+ */
 function withoutJsonComments(text: string): string {
+  const stripped = stripComments(text);
+  if (!/^\s*[{[]/.test(stripped)) return text;
   const errors: ParseError[] = [];
-  const isCollection = parseTree(text, errors, { allowTrailingComma: true })?.children !== undefined;
-  if (!isCollection) return text;
-  if (errors[0] === undefined) return stripComments(text);
-  const validPart = text.slice(0, errors[0].offset);
-  const stripped = stripComments(validPart);
-  const isCommentedJson = stripped !== validPart && stripped.includes('"');
-  if (isCommentedJson) throw new SyntaxError(`Invalid JSON in line ${validPart.split("\n").length}.`);
-  return text;
+  parseTree(text, errors, { allowTrailingComma: true });
+  if (errors[0] !== undefined) throw new SyntaxError(`Invalid JSON in line ${text.slice(0, errors[0].offset).split("\n").length}.`);
+  return stripped;
 }
+
+/** Marks a key, because an object would move one that is a number to the front. */
+const KEY = "\ue000key:";
 
 /** Marks a number that is temporarily a string, because both serialisers would change its text. */
 const NUMBER = "\ue000number:";

@@ -121,6 +121,6 @@ test("a reply with plain text can be published again as it is", async () => {
 
 test("the console does not publish the comments of JSON", async () => {
   expect(await jsonOf('{\n"a": "x", // one\n"b": 2, /* two */\n}')).toBe('{"a":"x","b":2}');
-  expect(await jsonOf("{a: http://b}")).toBe('{"a":"http://b"}');
+  expect(await jsonOf("a: http://b")).toBe('{"a":"http://b"}');
   await expect(jsonOf('{"a": 1, // one\nb: 2}')).rejects.toThrow("line 2");
 });
