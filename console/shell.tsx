@@ -15,7 +15,7 @@ import { useReportPolling } from "./parts/cluster/full-report.ts";
 import { ProblemCount } from "./parts/cluster/problem-count.tsx";
 import { sessionCount } from "./parts/auth/session.ts";
 import { Failure } from "./parts/failure.tsx";
-import { FarewellNotice, SignIn, SignOut } from "./parts/auth/sign-in.tsx";
+import { FarewellNotice, SignIn, SignOut, SignedOut } from "./parts/auth/sign-in.tsx";
 import { Toasts } from "./parts/toasts.tsx";
 import { Link, currentRoute } from "./router.tsx";
 import { currentLocation, readOnly, refusal, signingIn, theme, token, user } from "./state.ts";
@@ -180,7 +180,7 @@ function Settings({ onHelp }: { readonly onHelp: () => void }) {
       </div>
       <div class="bar">
         {token.value !== "" && <span class="who">{user.value || "Signed in with a token"}</span>}
-        {token.value === "" ? <button onClick={() => (signingIn.value = true)}>Sign in</button> : <SignOut />}
+        {token.value === "" ? <SignedOut /> : <SignOut />}
       </div>
     </div>
   );

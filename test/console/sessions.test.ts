@@ -65,6 +65,15 @@ describe.skipIf(chromiumProgram === undefined)("the console (skipped without chr
       expect([await writes(server.url, own), await writes(shop, own), await writes(server.url, other)]).toEqual([false, false, true]);
     });
 
+    test("is offered wherever the tab still has the session of a namespace", async () => {
+      const inApp = await open("keys", shop);
+      await page.goto(`${server.url}/console/keys`);
+      await page.getByText("Still signed in to shop").waitFor();
+      await signOut(page);
+      await expect.poll(() => writes(shop, inApp)).toBe(false);
+      expect(await visible()).not.toContain("Still signed in");
+    });
+
     test("in an app ends an administrator's session, and in a namespace with its own users both sessions of the tab", async () => {
       const inApp = await open("keys", shop);
       await signOut(page);

@@ -29,6 +29,11 @@ function tokensOfTab(): Tokens {
   return tokens;
 }
 
+/** The stores for which the tab keeps a token. */
+export function signedInStores(): readonly string[] {
+  return [...tokensOfTab().values()].map((namespace) => namespace ?? "the default store");
+}
+
 /** A duplicated tab has the same token, and shows the same user's data. */
 const otherTabs = new BroadcastChannel("quorate.sign-out");
 otherTabs.onmessage = ({ data: ended }: MessageEvent<readonly string[]>) => {

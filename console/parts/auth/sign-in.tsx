@@ -6,7 +6,7 @@ import { unsaved } from "../editor/drafts.ts";
 import { Failure } from "../failure.tsx";
 import { Field, Form } from "../form.tsx";
 import { logIn } from "./log-in.ts";
-import { beginSession, signOut } from "./session.ts";
+import { beginSession, signOut, signedInStores } from "./session.ts";
 import { isRefused } from "./shared-session.ts";
 
 export function SignIn() {
@@ -82,6 +82,22 @@ export function SignOut() {
             </button>
           </div>
         </Dialog>
+      )}
+    </>
+  );
+}
+
+/** Without a session for this store. The tab must not look signed out while it has one for another. */
+export function SignedOut() {
+  const others = signedInStores();
+  return (
+    <>
+      <button onClick={() => (signingIn.value = true)}>Sign in</button>
+      {others.length > 0 && (
+        <>
+          <span class="who">Still signed in to {others.join(", ")}</span>
+          <SignOut />
+        </>
       )}
     </>
   );
