@@ -13,7 +13,7 @@ import { v1Wire } from "../client/wire/v1.ts";
 import type { Call, Wire } from "../client/wire/wire.ts";
 import { type Bytes, EMPTY, ZERO } from "../core/bytes/bytes.ts";
 import { isTransient, isUnknown } from "../core/recipes/retry.ts";
-import { CLUSTER, NAMESPACE_PATH, STORE } from "./base.ts";
+import { CLUSTER, NAMESPACE, NAMESPACE_PATH, STORE } from "./base.ts";
 import { percentOf } from "./key-value.ts";
 import { SharedPoll } from "./parts/shared-poll.ts";
 import { sharedSocketBody } from "./parts/shared-socket.ts";
@@ -319,18 +319,26 @@ function wired<T>(call: ApiCall): Call<T> {
 
 const SECRET = "\u0001";
 
+const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+
+function curlCredentials(call: ApiCall, at: string): string {
+  if (user.value === "") return `-H "Authorization: ${isV1(call) ? "Bearer " : ""}$TOKEN"`;
+  const login = `-u ${quoted(user.value)}`;
+  if (isV1(call) || hasPassword()) return login;
+  // The v3 API takes no password.
+  return `-H "Authorization: $(curl -s ${login} -X POST ${quoted(`${at}/v1/sessions`)} | cut -d'"' -f4)"`;
+}
+
 /**
- * A request as a shell command. It reads tokens and passwords from the variables TOKEN and PASSWORD, because copied commands end up in
- * chats and tickets.
+ * A request as a shell command. It contains no secret, because copied commands end up in chats and tickets: curl asks for the user's
+ * password, and a pasted token or a new password is read from the variable TOKEN or PASSWORD.
  */
 export function asCurl({ also, ...call }: ApiCall): string {
   if (also !== undefined) return [...also.at.map((at) => asCurl({ ...call, at })), asCurl(call)].join("\n");
-  const { method, path, headers = {}, body, at = STORE } = call;
-  const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
+  const { method, path, headers = {}, body, at = storeUrl(NAMESPACE) } = call;
   const parts = [`curl ${quoted(at + path)}`];
   if (method !== (body === undefined ? "GET" : "POST")) parts.push(`-X ${method}`);
-  if (hasPassword()) parts.push(`-u ${quoted(`${user.value}:`)}"$PASSWORD"`);
-  else if (token.value !== "") parts.push(`-H "Authorization: ${isV1(call) ? "Bearer " : ""}$TOKEN"`);
+  if (token.value !== "") parts.push(curlCredentials(call, at));
   for (const [name, value] of Object.entries(headers)) parts.push(`-H ${quoted(`${name}: ${value}`)}`);
   if (typeof body === "string") parts.push(`--data-raw ${quoted(body)}`);
   else if (body !== undefined) {

@@ -22,8 +22,8 @@ import {
 } from "../../diagnosis/incident.ts";
 import { KINDS } from "../../core/recipes/locks/holders.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
-import { type ApiCall, send } from "../api.ts";
-import { STORE } from "../base.ts";
+import { type ApiCall, send, storeUrl } from "../api.ts";
+import { NAMESPACE, STORE } from "../base.ts";
 import { nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { Alarms } from "../parts/cluster/alarms.tsx";
@@ -211,7 +211,7 @@ function Verdict({ report }: { readonly report: Report }) {
           )}
           <dt>What still works</dt>
           <dd>
-            <Commands text={works} store={STORE} />
+            <Commands text={works} store={storeUrl(NAMESPACE)} />
           </dd>
           <dt>What to do</dt>
           <dd>

@@ -6,8 +6,8 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { isUnknown } from "../../client/outcome.ts";
 import { type ApiCall, asCurl, send } from "../api.ts";
-import { readOnly, token } from "../state.ts";
-import { copyText } from "./copy-text.ts";
+import { readOnly } from "../state.ts";
+import { copyCommand } from "./copy-text.ts";
 import { Dialog } from "./dialog.tsx";
 import { Failure, failureMessage } from "./failure.tsx";
 import { toast } from "./toasts.tsx";
@@ -139,8 +139,7 @@ export function AsCurl({ call }: Pick<ActionProps, "call">) {
 /** A button that copies curl commands. @param command a function if it takes long to create */
 export function CopyCurl({ command }: { readonly command: string | (() => string) }) {
   const isLazy = typeof command === "function";
-  const copy = (): Promise<void> =>
-    copyText(isLazy ? command() : command, `Command copied.${token.value === "" ? "" : " It reads your token from the variable TOKEN."}`);
+  const copy = (): Promise<void> => copyCommand(isLazy ? command() : command);
   return (
     <button type="button" class="quiet" title={isLazy ? undefined : command} onClick={() => void copy()}>
       Copy as curl

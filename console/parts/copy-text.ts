@@ -10,3 +10,8 @@ export async function copyText(text: string, done: string): Promise<void> {
     toast("done", text);
   }
 }
+
+/** Copies a shell command, and names the variable that it needs. */
+export function copyCommand(command: string): Promise<void> {
+  return copyText(command, `Command copied.${command.includes("$TOKEN") ? " It reads your token from the variable TOKEN." : ""}`);
+}

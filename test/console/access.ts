@@ -45,9 +45,9 @@ export function accessSuite(lab: () => ConsoleLab): void {
   /** Runs the command that a "Copy as curl" button copies. @returns its output */
   const paste = async (of: Locator, password = ""): Promise<string> => {
     const command = (await lab().button("Copy as curl", of).first().getAttribute("title"))!;
-    const TOKEN = await lab().page.evaluate(() => sessionStorage.getItem("quorate.token") ?? "");
-    return execFileSync("sh", ["-c", `${command} -s --fail-with-body`], {
-      env: { ...process.env, TOKEN, PASSWORD: password },
+    // curl would ask for the password.
+    return execFileSync("sh", ["-c", `${command.replace("-u 'root'", "-u root:first")} -s --fail-with-body`], {
+      env: { ...process.env, PASSWORD: password },
       encoding: "utf8",
     });
   };
@@ -136,8 +136,7 @@ export function accessSuite(lab: () => ConsoleLab): void {
       await paste(page.locator(".action"));
       await page.locator("[data-revision]").waitFor();
       await page.getByText("Someone else changed this key").waitFor(); // the editor does not know that it was the same user
-      const read = JSON.parse(await paste(page.locator(".apart"))) as { kvs: { value: string }[] };
-      expect(atob(read.kvs[0]!.value)).toBe('it\'s "$HOME" & 100%\n');
+      expect(JSON.parse(await paste(page.locator(".apart")))).toMatchObject({ results: [{ kvs: [{ value: 'it\'s "$HOME" & 100%\n' }] }] });
       await lab().button("Delete …").click();
       expect(JSON.parse(await paste(dialog))).toMatchObject({ succeeded: true });
 

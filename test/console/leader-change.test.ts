@@ -2,7 +2,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { chromiumProgram } from "../helpers/chromium.ts";
 import { ConsoleLab } from "./lab.ts";
-import { follow, saveValue, signIn, signOut, writes } from "./visitor.ts";
+import { button, follow, saveValue, signIn, signOut, writes } from "./visitor.ts";
 
 describe.skipIf(chromiumProgram === undefined)("the console of a cluster (skipped without chromium)", () => {
   let lab: ConsoleLab;
@@ -50,6 +50,8 @@ describe.skipIf(chromiumProgram === undefined)("the console of a cluster (skippe
       expect(await page.locator("main").innerText()).not.toMatch(/cannot be loaded|Failed to fetch/);
     }
     await editKey("2");
+    const lost = lab.cluster.member(leader).url;
+    await expect.poll(() => button(page, "Copy as curl").first().getAttribute("title")).not.toContain(lost);
     await signOut(page);
     await lab.restart(leader);
     for (const url of lab.cluster.urls) expect(await writes(url, token)).toBe(false);

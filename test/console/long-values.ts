@@ -192,7 +192,7 @@ export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: st
       await page.keyboard.press("Escape"); // closes the search
       await page.getByRole("textbox", { name: "Find" }).waitFor({ state: "detached" });
       await page.keyboard.press("Tab");
-      expect(await page.evaluate(() => document.activeElement?.textContent)).toBe("Save");
+      expect(await page.evaluate(() => document.activeElement?.tagName)).toBe("INPUT"); // the options below the value
       await page.keyboard.press("Shift+Tab");
       await save();
       await expectValue("long/keys", `go?/1${text}`);
