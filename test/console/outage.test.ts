@@ -109,7 +109,7 @@ describe.skipIf(chromiumProgram === undefined)("an outage among expired previews
     const lines = page.getByRole("region", { name: "Needs attention" }).getByRole("listitem");
     await lines.getByText("orders").waitFor();
     expect(await lines.first().textContent()).toMatch(
-      /^ordersdown, because its instances have expired. No usable instance since .*\d:\d\d$/,
+      /^ordersdown, because its instances have expired. No usable instance since .*\d:\d\d\. Last asked by user app$/,
     );
     expect(await lines.and(page.locator(".bad")).count()).toBe(1);
     expect(await lines.filter({ hasText: /^\d+ servicesno usable instance/ }).count()).toBe(1);
