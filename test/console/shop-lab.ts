@@ -70,9 +70,10 @@ export class ShopLab {
   /** Runs a line in a shell that has the secrets of a user, but neither an address nor a user name. */
   paste(line: string, { directory = ".", token = this.#rootToken } = {}): Promise<CommandResult> {
     const variables = [`PATH=${commandPath()}${delimiter}${process.env["PATH"]}`, `TOKEN=${token}`];
-    // It stands in for the prompt of a terminal.
+    // These stand in for the prompts of a terminal.
     if (line.includes("--user")) variables.push(`QUORATE_PASSWORD=${PASSWORD}`);
-    return runCommand("env", [...variables, "sh", "-c", `cd "$0" && ${line}`, directory]);
+    const answered = line.replace("-u 'root'", `-u root:${PASSWORD}`);
+    return runCommand("env", [...variables, "sh", "-c", `cd "$0" && ${answered}`, directory]);
   }
 
   /** Adds dead letters to a queue that has no other messages. */
