@@ -31,7 +31,7 @@ function isSelective(): boolean {
 }
 
 /** These take minutes, and would finish long after all others if they started in the order of their size. */
-const LONG_RUNNING = /\/test\/(console\/console\.|operations\/routine|pack\/pack\.|upgrade\/rolling\.)/;
+const LONG_RUNNING = /\/test\/(console\/console\.|operations\/routine|pack\/pack\.|upgrade\/(rolling|stored-data)\.)/;
 
 const SETUP_FILES = ["measure-cpu", "stop-after-timeouts", "verify", "seed-properties"];
 
