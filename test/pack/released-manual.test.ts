@@ -28,11 +28,18 @@ function upgraded({ path, text }: Page): Page {
 }
 
 const textIn = (manual: readonly Page[], path: string): string => manual.find((page) => page.path === path)?.text ?? "";
-const commandsOf = ({ blocks }: Session): unknown => blocks.map(({ code, prints }) => [code, prints]);
+/** Both names lead to the same file, so a sample that differs only in them need not run twice. It is still compiled as it was written. */
+const withOneName = (code: string): string => code.replaceAll("quorate-client/all", "quorate-client");
+const commandsOf = ({ blocks }: Session): unknown => blocks.map(({ code, prints }) => [withOneName(code), prints]);
 
 test.each(UPGRADE_STEPS)("the changelog has the step $changelog", ({ changelog }) => {
   const [, newest] = readFileSync(join(PROJECT_ROOT, "CHANGELOG.md"), "utf8").split(/^## /m);
   expect(newest).toContain(changelog);
+});
+
+test("quorate-client/all leads to the files of quorate-client", () => {
+  const { exports } = JSON.parse(readFileSync(join(PROJECT_ROOT, "client", "package.json"), "utf8")) as { exports: Record<string, object> };
+  expect(exports["./all"]).toEqual(exports["."]);
 });
 
 const released = hasRelease(NEWEST_RELEASE) ? pagesIn(unpackRelease(NEWEST_RELEASE)).filter(isForUsers) : [];
@@ -40,7 +47,8 @@ const released = hasRelease(NEWEST_RELEASE) ? pagesIn(unpackRelease(NEWEST_RELEA
 describe.skipIf(released.length === 0)(`the manual of ${NEWEST_RELEASE_VERSION} (${NEEDS_HISTORY})`, () => {
   const manual = released.map(upgraded);
   const hasOtherSamples = (path: string): boolean => {
-    const samplesIn = (pages: readonly Page[]): string[] => codeBlocks({ path, text: textIn(pages, path) }).map(({ code }) => code);
+    const samplesIn = (pages: readonly Page[]): string[] =>
+      codeBlocks({ path, text: textIn(pages, path) }).map(({ code }) => withOneName(code));
     return !isDeepStrictEqual(samplesIn(manual), samplesIn(PAGES));
   };
 

@@ -14,6 +14,10 @@ export const UPGRADE_STEPS: readonly UpgradeStep[] = [
     edits: [["docs/guides/javascript-client.md", 'quorate from "quorate-client"', 'quorate from "quorate-client/tiny"']],
   },
   {
+    changelog: "npm pack . ./client",
+    edits: [["docs/getting-started/installation.md", "--silent . ./quorate-client", "--silent . ./client"]],
+  },
+  {
     changelog: "quorate-client/keyv",
     edits: [
       ["docs/guides/hono-middleware.md", '"quorate-client/hono-rate-limiter"', '"quorate-client"'],
