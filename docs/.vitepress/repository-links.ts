@@ -20,9 +20,9 @@ export function forSite(markdown: string, page: string): string {
       return title === shown ? shown : `${title} (${shown})`;
     }
     if (path.endsWith("README.md")) return `[${title}](${path.replace(/README\.md$/, "index.md")}${anchor})`;
-    if (!/^[\w-]+\.ts$/.test(path)) return link;
+    if (!/^([\w-]+\/)?[\w-]+\.ts$/.test(path)) return link;
     sources.add(path);
-    return `[${title}](#${path.replace(".", "-")})`;
+    return `[${title}](#${path.replace(/[./]/g, "-")})`;
   });
   const listings = [...sources].map((name) => `## ${name}\n\n\`\`\`ts\n${readFileSync(join(dirname(page), name), "utf8")}\`\`\`\n`);
   return [text, ...listings].join("\n");

@@ -1,23 +1,24 @@
 /**
- * `npm run example -- NAME` runs the shell session of an example's page, command by command, with its edge function in workerd.
+ * `npm run example -- NAME` runs the shell session of an example, command by command, with its edge function in workerd.
  *
  * `Q` is the address of the store: `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function.
  */
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
+import { sessionOf } from "../../test/examples/session-of.ts";
 import { createApp } from "../../test/helpers/create-app.ts";
 import { startQuorate } from "../../test/helpers/start-quorate.ts";
 import { startWorker } from "../../test/helpers/start-worker.ts";
-import { blocksOf, playSession } from "./session.ts";
+import { playSession } from "./session.ts";
 
 const FOLDER = import.meta.dirname;
 const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name, "edge.ts")));
 /** For the example `shop`. In a new server it runs as an app, which has its own signing secret. */
 const SECRETS = { QUORATE_SIGNING_SECRET: `whsec_${randomBytes(24).toString("base64")}`, ADMIN_TOKEN: "example" };
 
-/** @throws Error if a command fails, or its output differs from the page */
+/** @throws Error if a command fails, or its output differs from the session */
 async function play(name: string): Promise<void> {
   const given = process.env["QUORATE_URL"]?.replace(/\/$/, "");
   await using started = new AsyncDisposableStack();
@@ -30,11 +31,11 @@ async function play(name: string): Promise<void> {
   const output = Object.entries(env).map(([variable, value]) => `${variable}=${value}`);
   show(`# ${name}: ${output.join(" ")}\n\n`);
   try {
-    await playSession(blocksOf(readFileSync(join(FOLDER, name, "README.md"), "utf8")), { env, show });
+    await playSession(sessionOf(name), { env, show });
   } catch (error) {
     throw new Error([(error as Error).message, worker.output()].join("\n"), { cause: error });
   }
-  show(`# ${name}: all as the page says\n`);
+  show(`# ${name}: all as expected\n`);
 }
 
 function show(text: string): void {
@@ -52,7 +53,7 @@ if (name === undefined || !names.includes(name)) {
   try {
     await play(name);
   } catch (error) {
-    process.stderr.write(`# ${name}: not as the page says: ${(error as Error).message}\n`);
+    process.stderr.write(`# ${name}: not as expected: ${(error as Error).message}\n`);
     process.exitCode = 1;
   }
 }

@@ -32,7 +32,7 @@ test("the site builds, without a dead link, its menu and llms.txt have every pag
   expect(places.filter((place) => !search.includes(`"${place}#`))).toEqual(
     places.filter((place) => /^\/(internals|formats)\//.test(place)),
   );
-  expect(existsSync(join(out, "examples", "shop", "index.html"))).toBe(true);
+  expect(existsSync(join(out, "examples", "index.html"))).toBe(true);
   expect(deadLinksIn(out)).toEqual([]);
 });
 

@@ -1,4 +1,4 @@
-/** Runs each example with the command on its page: with a real server, the edge function in workerd, and the shell session of the page. */
+/** Runs each example with `npm run example`: with a real server, the edge function in workerd, and its shell session. */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
@@ -8,16 +8,17 @@ import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { blocksOf, commandsOf, isAsShown, playSession } from "../../docs/examples/session.ts";
 import { workerdBinary } from "../../runtime-worker/local/workerd.ts";
+import { sessionOf } from "./session-of.ts";
 
 const FOLDER = join(PROJECT_ROOT, "docs", "examples");
-const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name, "README.md")));
+const names = readdirSync(FOLDER).filter((name) => existsSync(join(FOLDER, name, "edge.ts")));
 const { scripts } = JSON.parse(readFileSync(join(PROJECT_ROOT, "package.json"), "utf8")) as { scripts: Record<string, string> };
 const [, ...args] = scripts["example"]!.split(" ");
 
 test("the list contains all examples", () => {
   expect(names).toContain("shop");
   const list = readFileSync(join(FOLDER, "README.md"), "utf8");
-  expect(names.filter((name) => !list.includes(`[${name}](${name}/)`))).toEqual([]);
+  expect(names.filter((name) => !list.includes(`\`${name}\``))).toEqual([]);
 });
 
 test("an unknown name is refused with a list of the examples", async () => {
@@ -31,7 +32,7 @@ describe.skipIf(workerdBinary() === undefined)("npm run example", () => {
   test.each(names)("-- %s", async (name) => {
     const { code, stdout, stderr } = await runCommand(process.execPath, [...args, name]);
     expect(code, `${stdout}\n${stderr}`).toBe(0);
-    expect(stdout).toContain("all as the page says");
+    expect(stdout).toContain("all as expected");
   });
 });
 
@@ -101,7 +102,7 @@ describe("a session", () => {
 
 test("every block that sends requests shows the output", () => {
   for (const name of names) {
-    const blocks = blocksOf(readFileSync(join(FOLDER, name, "README.md"), "utf8"));
+    const blocks = sessionOf(name);
     expect(blocks.length, name).toBeGreaterThan(0);
     expect(blocks.filter(({ code, prints }) => prints === undefined && code.includes("curl "))).toEqual([]);
   }
