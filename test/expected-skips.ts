@@ -11,7 +11,7 @@ const EXPECTED_SKIPS: readonly ExpectedSkip[] = [
   { test: /test\/runtimes\/conformance\.test\.ts > conformance on (bun|workerd) gRPC: /, reason: "the runtime cannot serve gRPC" },
   { test: /of etcd (a write-only user cannot read previous values|v2 uses the certificate .*)$/, reason: "etcd behaves differently" },
   { test: /test\/simulation\/sdk\/on-release\.test\.ts/, reason: "runs only at full depth" },
-  { test: /test\/pack\/.*(cloudflare-workers|nextjs-vercel)\.md works as written$/, reason: "runs only at full depth" },
+  { test: /test\/pack\/.*(cloudflare-workers\.md|nextjs-vercel\.md(#vercel)?) works as written$/, reason: "runs only at full depth" },
   { test: /test\/pack\/next-app\.test\.ts/, reason: "runs only at full depth" },
   { test: /test\/client\/wire\/store-contract\.test\.ts > .*\(etcd's API has no append\)$/, reason: "the wire has no append" },
   {

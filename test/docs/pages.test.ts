@@ -88,7 +88,7 @@ test("the samples of the README and the manual fit into 80 columns", () => {
   const readme = PAGES.find(({ path }) => path === "README.md")!;
   const [rows] = /^\| Get started.*\n.*\n.*/m.exec(readme.text)!;
   const manual = PAGES.filter(({ path }) => rows.includes(`(${path})`));
-  expect(manual).toHaveLength(12);
+  expect(manual).toHaveLength(11);
   const wide = [readme, ...manual].flatMap((page) =>
     codeBlocks(page).flatMap(({ code, line }) =>
       code.split("\n").flatMap((text, n) => (text.length > 80 ? [`${at(page, line + n)} ${text}`] : [])),

@@ -95,16 +95,16 @@ function testQuickStart(): Block[] {
   ];
 }
 
-/** By the name of the page. */
+/** By the topic of the guide. */
 export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
-  "quick-start.md": testQuickStart(),
-  "gateway.md": [
+  "quick-start": testQuickStart(),
+  gateway: [
     step("until curl -fs http://127.0.0.1:8000/orders; do sleep 0.2; done", "…orders from …"),
     step("until curl -fs http://127.0.0.1:8000/prices; do sleep 0.2; done", '…{"tea":3}…'),
     step("until curl -fsS http://127.0.0.1:8000/ | grep welcome; do sleep 0.2; done", "…welcome…"),
   ],
-  "deno.md": addJobAndStop("main.ts", "http://127.0.0.1:8000"),
-  "nextjs-vercel.md": [
+  deno: addJobAndStop("main.ts", "http://127.0.0.1:8000"),
+  vercel: [
     ...addJobAndStop("jobs.ts", "http://127.0.0.1:3000"),
     step("export QUORATE_ENDPOINTS=$MEMBERS\nquorate user add root:secret\nquorate auth enable"),
     step("quorate app create shop --out .env.local --user root:secret"),
@@ -114,7 +114,7 @@ export const AFTER_GUIDE: Readonly<Record<string, readonly Block[]>> = {
     step(`curl -s ${NEXT_API}/news -d deployed`, "accepted"),
     step(`until curl -s ${NEXT_API}/news | grep deployed; do sleep 0.2; done`, "deployed"),
   ],
-  "cloudflare-workers.md": [
+  "cloudflare-workers": [
     ...addJobAndStop("jobs.ts", "http://127.0.0.1:8787"),
     step(`eval "$(npx quorate init worker store | sed -n '/wrangler dev/d; s|/path/to|~/quorate|g; s/^  //p')"`),
     ...INSTALL_ELSEWHERE,

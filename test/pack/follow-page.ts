@@ -13,7 +13,7 @@ import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 export interface Setup {
   /** Paths of the tarballs, which the pages expect in `~/quorate`. */
   readonly tarballs: readonly string[];
-  /** Path of the installed command. Default: the page installs it. */
+  /** Path of the command, for use until the page installs its own. */
   readonly command?: string;
   /** Paths of other programs that the page needs. */
   readonly programs?: readonly string[];
@@ -54,12 +54,27 @@ export const step = (code: string, prints?: string): Block => ({ code, prints, l
 
 export const readPage = (name: string): string => readFileSync(join(PROJECT_ROOT, "docs", "getting-started", name), "utf8");
 
+/**
+ * The text of a page, or of one of its second-level sections, which keeps its line numbers.
+ * @param guide such as `gateway.md` or `nextjs-vercel.md#deno`
+ * @throws Error if the page has no such section
+ */
+export function readGuide(guide: string): string {
+  const [name, anchor] = guide.split("#");
+  const page = readPage(name!);
+  if (anchor === undefined) return page;
+  const section = page.split(/^(?=## )/m).find((text) => text.toLowerCase().startsWith(`## ${anchor.replaceAll("-", " ")}\n`));
+  if (section === undefined) throw new Error(`there is no section ${guide}`);
+  return page.slice(0, page.indexOf(section)).replace(/[^\n]/g, "") + section;
+}
+
 /** @throws Error if a command fails, or prints something other than the page says */
 export async function followPage(name: string, setup: Setup): Promise<void> {
-  const { tarballs, command, programs = [], members, text = readPage(name), after = [], show } = setup;
+  const { tarballs, command, programs = [], members, text = readGuide(name), after = [], show } = setup;
   const home = tempDir("getting-started");
   const [clone, bin, terminals] = [join(home, "quorate"), join(home, "bin"), join(home, "terminals")];
-  for (const folder of [clone, bin, terminals]) mkdirSync(folder);
+  const npmPrefix = join(bin, "global");
+  for (const folder of [clone, bin, terminals, npmPrefix]) mkdirSync(folder);
   for (const tarball of tarballs) symlinkSync(tarball, join(clone, basename(tarball)));
   for (const program of programs) symlinkSync(program, join(bin, basename(program)));
   if (command !== undefined) symlinkSync(command, join(bin, "quorate"));
@@ -78,8 +93,8 @@ export async function followPage(name: string, setup: Setup): Promise<void> {
 
   const env = {
     ...QUIET,
-    PATH: `${bin}:${dirname(process.execPath)}:${process.env["PATH"]}`,
-    npm_config_prefix: home,
+    PATH: `${join(npmPrefix, "bin")}:${bin}:${dirname(process.execPath)}:${process.env["PATH"]}`,
+    npm_config_prefix: npmPrefix,
     XDG_CONFIG_HOME: home,
     MEMBERS: members?.join(",") ?? "",
     QUORATE_ENDPOINTS: `http://127.0.0.1:${portOf("2379")}`,
@@ -90,8 +105,8 @@ export async function followPage(name: string, setup: Setup): Promise<void> {
   };
   let line = 0;
   const before = (block: Block): string => {
-    // Vitest sets NODE_ENV=test, with which Next.js ignores .env.local.
-    const begin = line === 0 ? `unset NODE_ENV; . ${join(PROJECT_ROOT, "test", "docs", "reader.sh")}` : "end_streams";
+    // Vitest sets NODE_ENV=test, with which Next.js ignores .env.local. Without `set +h`, bash would miss a command that the page installs.
+    const begin = line === 0 ? `unset NODE_ENV; set +h; . ${join(PROJECT_ROOT, "test", "docs", "reader.sh")}` : "end_streams";
     line = block.line;
     return `${begin}; SHOWN=${block.prints === undefined ? "no" : "yes"}`;
   };

@@ -17,15 +17,30 @@ const PAGE = readPage("gateway.md");
 const commandsIn = (text: string): string[] => blocksOf(text).flatMap(({ code }) => commandsOf(code));
 const sectionOf = (heading: string): string => PAGE.split(/^## /m).find((section) => section.startsWith(`${heading}\n`))!;
 
-const [DEPLOYING, LATER] = sectionOf("Deploy").split("### Operate in production") as [string, string];
+const AS_ROOT = "--endpoints https://store.example:2379 --user root";
+
+/** One member with TLS and authentication. The page leaves this, and the commands for tokens, to those on operations. */
+const SERVE = `ETCD_ROOT_PASSWORD_FILE=root-password quorate serve --namespaces shop --service-check-hosts '*.shop.example' \
+  --listen-client-urls https://0.0.0.0:2379 --advertise-client-urls https://store.example:2379 --cert-file cert.pem --key-file key.pem`;
+
+/** For each row of the page's table of grants, the command that issues the service's token. */
+const CREATE_TOKENS = [...sectionOf("Deploy").matchAll(/^\| `(\w+)` +\|(.*)\|$/gm)].map(([, service, grants]) => {
+  const flags = [...grants!.matchAll(/`(.*?)`/g)].map(([, grant]) => `--allow '${grant}'`);
+  return `quorate app create shop --service ${service} --out ${service}.env ${flags.join(" ")} ${AS_ROOT}`;
+});
 
 /** The commands from the installation to production, without those that only show a result. */
-export const COMMANDS: readonly string[] = [sectionOf("Run them"), sectionOf("Secure the store"), DEPLOYING]
-  .flatMap(commandsIn)
-  .filter((command) => !command.startsWith("curl "));
+export const COMMANDS: readonly string[] = [
+  ...commandsIn(sectionOf("Run them")).filter((command) => !command.startsWith("curl ")),
+  SERVE,
+  ...CREATE_TOKENS,
+  "node --env-file=prices.env announce.ts https://v1.shop.example",
+];
 
-const [, ADMIN_FLAGS] = /add `(--endpoints .*?)`/.exec(PAGE)!;
-const OPERATIONS = [...commandsIn(sectionOf("Operate")).map((command) => `${command} ${ADMIN_FLAGS}`), ...commandsIn(LATER)];
+const OPERATIONS = [
+  ...commandsIn(sectionOf("Operate")).map((command) => `${command} --endpoints https://store.example:2379/ns/shop --user root`),
+  `quorate app rotate shop --service orders --out orders.env ${AS_ROOT}`,
+];
 
 /** Text of the page, and what is typed instead. */
 type Replacements = Readonly<Record<string, string>>;

@@ -1,12 +1,11 @@
 /**
- * Installs the last commit from a Git URL with npm 12, as docs/getting-started/installation.md describes. npm installs all development
+ * Installs the last commit from a Git URL with npm 12, as docs/getting-started/quick-start.md describes. npm installs all development
  * dependencies to build it, which is too slow for CI; there, prepare.test.ts covers the build.
  */
 import { spawnSync } from "node:child_process";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { blocksOf } from "../../docs/examples/session.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { readPage } from "./follow-page.ts";
@@ -28,8 +27,9 @@ test("npm 12 installs from Git with the documented commands, and again from the 
   expect(run("npm --version")).toMatch(/^12\./);
   writeFileSync(join(cwd, "package.json"), '{ "private": true }\n');
 
-  const { code } = blocksOf(readPage("installation.md")).find((block) => block.code.includes("git+file:"))!;
-  run(code.replace("$HOME/quorate", PROJECT_ROOT));
+  const [, command, setting] = /`(npm install "git\+.*?)`.*? needs `(.*?)` in `\.npmrc`/.exec(readPage("quick-start.md"))!;
+  writeFileSync(join(cwd, ".npmrc"), `${setting}\n`);
+  run(command!.replace("$HOME/quorate", PROJECT_ROOT));
   expectInstalled();
 
   rmSync(join(cwd, "node_modules"), { recursive: true });

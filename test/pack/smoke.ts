@@ -2,7 +2,7 @@
  * Checks the two tarballs in a folder on this operating system: `node test/pack/smoke.ts FOLDER [--newest-peers]`.
  *
  * It installs them in an empty project, uses a server with authentication, kills it, and reads the data after a restart and a restore.
- * Then it runs the app of the README. It needs only Node and npm, not the dependencies of this repository.
+ * Then it runs the app of the quick start. It needs only Node and npm, not the dependencies of this repository.
  *
  * `--newest-peers` also installs the latest release of each peer dependency, and fails if a package does not accept it.
  */
@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { scriptArguments } from "../../scripts/script-arguments.ts";
 import { freePort } from "../helpers/free-port.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
-import { checkReadmeApp } from "./readme-app.ts";
+import { checkQuickStartApp } from "./quick-start-app.ts";
 
 /** Prints how many times it has run. */
 const APP = `
@@ -116,7 +116,7 @@ try {
   });
   quorate("snapshot restore backup.snap --data-dir restored");
   await withServer("restored", () => assert.equal(runApp(), "3"));
-  await checkReadmeApp(cwd, env);
+  await checkQuickStartApp(cwd, env);
   console.log(`The packages work on ${process.platform} with Node ${process.version}.`);
 } finally {
   rmSync(cwd, { recursive: true, force: true, maxRetries: 5 });

@@ -5,15 +5,23 @@ import { DEPTH } from "../helpers/depth.ts";
 import { runtime } from "../helpers/runtimes.ts";
 import { Cluster } from "../helpers/start-cluster.ts";
 import { AFTER_GUIDE } from "./after-guides.ts";
-import { followPage, readPage, step } from "./follow-page.ts";
+import { followPage, readGuide, step } from "./follow-page.ts";
 import { INSTALL_ELSEWHERE } from "./install-elsewhere.ts";
 import { INSTALL_MS, newProject, packedClient, packedServer } from "./install.ts";
 
-/** These install Wrangler or Next.js, which are hundreds of megabytes. */
-export const LARGE_GUIDES: readonly string[] = ["cloudflare-workers.md", "nextjs-vercel.md"];
-
 /** These do what quick-start.md does on another platform, so the matrix suite runs them. */
-export const PLATFORM_GUIDES: readonly string[] = ["deno.md", "aws-lambda.md", ...LARGE_GUIDES];
+export const PLATFORM_GUIDES: readonly string[] = [
+  "nextjs-vercel.md#deno",
+  "nextjs-vercel.md#aws-lambda",
+  "cloudflare-workers.md",
+  "nextjs-vercel.md#vercel",
+];
+
+/** Topics whose guides install Wrangler or Next.js, which are hundreds of megabytes. */
+const LARGE_TOPICS: readonly string[] = ["cloudflare-workers", "vercel"];
+
+/** A name such as `deno`, which is the same for a section and for the page that it replaces in a released manual. */
+const topicOf = (guide: string): string => guide.replace(/^.*#|^nextjs-|\.md$/g, "");
 
 async function startMembers(): Promise<readonly string[]> {
   const cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
@@ -21,7 +29,7 @@ async function startMembers(): Promise<readonly string[]> {
   return cluster.urls;
 }
 
-/** Defines a test that the app of a README sends its invoice. */
+/** Defines a test that the app of a released README sends its invoice. */
 export function testReadmeApp(text: string): void {
   test("the app of the README works as written", { timeout: 4 * INSTALL_MS }, () =>
     followPage("README.md", {
@@ -32,17 +40,18 @@ export function testReadmeApp(text: string): void {
   );
 }
 
-/** Defines a test for each page. */
-export function testGuides(pages: readonly string[], textOf: (page: string) => string = readPage): void {
+/** Defines a test for each page, or section of one. */
+export function testGuides(pages: readonly string[], textOf: (page: string) => string = readGuide): void {
   test.for(pages)("%s works as written", { timeout: 4 * INSTALL_MS }, async (page, { skip }) => {
-    if (LARGE_GUIDES.includes(page) && DEPTH < 1) skip("runs only at full depth, because of its downloads");
-    const deno = ["deno.md", "gateway.md"].includes(page) ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
+    const topic = topicOf(page);
+    if (LARGE_TOPICS.includes(topic) && DEPTH < 1) skip("runs only at full depth, because of its downloads");
+    const deno = ["deno", "gateway"].includes(topic) ? (runtime("deno")?.command ?? skip("Deno is not available")) : undefined;
     await followPage(page, {
       text: textOf(page),
       tarballs: [packedServer().tarball, packedClient().tarball],
-      ...(page !== "installation.md" && { command: join(newProject(), "node_modules", ".bin", "quorate") }),
-      ...(page === "nextjs-vercel.md" && { members: await startMembers() }),
-      after: [...(AFTER_GUIDE[page] ?? []), ...INSTALL_ELSEWHERE],
+      command: join(newProject(), "node_modules", ".bin", "quorate"),
+      ...(topic === "vercel" && { members: await startMembers() }),
+      after: [...(AFTER_GUIDE[topic] ?? []), ...INSTALL_ELSEWHERE],
       programs: deno !== undefined && isAbsolute(deno) ? [deno] : [],
     });
   });

@@ -20,7 +20,7 @@ test("the manual states the required version in one way", () => {
   const pages = readProjectFiles().filter(({ path }) => /^(README|docs\/.*)\.md$/.test(path));
   const requirement = /Node(\.js)? [\d.]+(\+( or [\d.]+\+)*| or (later|newer))/g;
   const statements = pages.flatMap(({ path, text }) => (text.match(requirement) ?? []).map((stated) => ({ path, stated })));
-  expect(statements.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "docs/getting-started/installation.md"]));
+  expect(statements.map(({ path }) => path)).toEqual(expect.arrayContaining(["README.md", "docs/reference/runtimes.md"]));
   expect(statements.filter(({ stated }) => stated !== REQUIRED)).toEqual([]);
 });
 

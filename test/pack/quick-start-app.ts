@@ -1,4 +1,4 @@
-/** Runs the app of README.md with the README's own files and commands, on this operating system. A part of smoke.ts. */
+/** Runs the app of the quick start with that page's own files and commands, on this operating system. A part of smoke.ts. */
 import assert from "node:assert/strict";
 import { execSync, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -10,18 +10,18 @@ import { freePort } from "../helpers/free-port.ts";
 import { OWN_GROUP, killTree } from "../helpers/kill-tree.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
-const README = readFileSync(join(import.meta.dirname, "..", "..", "README.md"), "utf8");
+const PAGE = readFileSync(join(import.meta.dirname, "..", "..", "docs", "getting-started", "quick-start.md"), "utf8");
 
 /**
  * Installs the app in a new subfolder, starts it, and places an order.
- * @param folder contains the tarballs, and stands for the README's `~/quorate`
+ * @param folder contains the tarballs, and stands for the page's `~/quorate`
  * @throws Error if a command fails, or the order's job does not run
  */
-export async function checkReadmeApp(folder: string, env: NodeJS.ProcessEnv): Promise<void> {
-  const cwd = join(folder, "readme");
+export async function checkQuickStartApp(folder: string, env: NodeJS.ProcessEnv): Promise<void> {
+  const cwd = join(folder, "quick-start");
   mkdirSync(cwd);
-  for (const [, name, source] of README.matchAll(/^```ts\n\/\/ (\S+)\n([^]*?)^```$/gm)) writeFileSync(join(cwd, name!), source!);
-  const [, block] = /^```sh\n(npm init [^]*?)\n```$/m.exec(README) ?? assert.fail("the README does not install an app");
+  for (const [, name, source] of PAGE.matchAll(/^```ts\n\/\/ (\S+)\n([^]*?)^```$/gm)) writeFileSync(join(cwd, name!), source!);
+  const [, block] = /^```sh\n(npm init [^]*?)\n```$/m.exec(PAGE) ?? assert.fail("the quick start does not install an app");
   const commands = block!.replaceAll("~/quorate", "..").split("\n");
   const start = commands.pop()!;
   for (const command of commands) {
