@@ -22,7 +22,7 @@ test("all files state the same version", () => {
 test("another version replaces every mention in both packages, the chart and the samples", () => {
   const changed = filesWithVersion("12.34.56");
   const expected = ["package.json", "client/package.json", "package-lock.json", "runtime-node/deploy/helm/quorate/Chart.yaml"];
-  expect([...changed.keys()]).toEqual(expect.arrayContaining([...expected, "README.md", "docs/operations/helm.md"]));
+  expect([...changed.keys()]).toEqual(expect.arrayContaining([...expected, "client/README.md", "docs/operations/helm.md"]));
   // Dependencies in the lock file may happen to have the same version.
   const left = [...changed].filter(([file, text]) => file !== "package-lock.json" && text.includes(version));
   expect(left.map(([file]) => file)).toEqual([]);

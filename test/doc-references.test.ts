@@ -27,7 +27,7 @@ function resolves([, path, anchor, heading]: RegExpExecArray): boolean {
 
 test("pages and headings that are named outside the manual exist", () => {
   const references = readProjectFiles()
-    .filter(({ path }) => !path.endsWith(".md"))
+    .filter(({ path }) => !path.endsWith(".md") && path !== "test/pack/upgrade-steps.ts") // which names the pages of a release
     .flatMap(({ path, text }) => text.split("\n").flatMap((line, at) => (line.includes(".md") ? `${path}:${at + 1}:${line}` : [])))
     .flatMap((line) => [...line.matchAll(REFERENCE)]);
   expect(references.length).toBeGreaterThan(50);
