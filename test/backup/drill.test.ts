@@ -1,4 +1,4 @@
-/** Runs the commands of "Backup and restore" as a reader does, with further checks between them. */
+/** Plays test/docs/procedures/drill.md, with further checks between them. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";

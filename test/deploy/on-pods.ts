@@ -101,7 +101,7 @@ export async function installManifest({ directory, files }: Operator): Promise<I
     follow(blocksUnder("helm", "Restore without Helm").join(""), directory, [
       [/^kubectl scale statefulset quorate --replicas=0$/, () => pods.stop()],
       claimDeletion(pods),
-      [/^kubectl patch statefulset quorate -p (.+)$/, ({ groups: [json] }) => patch(JSON.parse(json!) as IStatefulSet)],
+      [/^kubectl patch statefulset quorate -p (.+)$/s, ({ groups: [json] }) => patch(JSON.parse(json!) as IStatefulSet)],
       [/^kubectl rollout status statefulset quorate$/, () => apply(pods, live)],
       [
         /^kubectl exec -i quorate-(\d) -- /,

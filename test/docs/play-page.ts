@@ -79,7 +79,8 @@ async function play({ path, blocks }: Session, { skip }: TestContext): Promise<v
     STORE_PORT: ports["2379"]!,
     WORKER_PORT: ports["8787"]!,
   };
-  const hasOwn = /\b(npm start|quorate serve|dev:worker)\b/.test(blocks[0]!.code) || path === "docs/operations/cluster.md";
+  const hasOwn =
+    /\b(npm start|quorate serve|dev:worker)\b/.test(blocks[0]!.code) || /^docs\/operations\/(cluster|deployment)\.md$/.test(path);
   let line = 0;
   const before = (block: Block): string => {
     const begin = `. ${join(import.meta.dirname, "reader.sh")}${hasOwn ? "" : "; quorate serve"}`;

@@ -10,13 +10,14 @@ import { tempDir } from "../helpers/temp-dir.ts";
 import { untilReady } from "../helpers/until-ready.ts";
 import { PAGES } from "./pages.ts";
 import { ELSEWHERE, elsewhere, sessionsIn, testSessions } from "./play-page.ts";
+import { PROCEDURES } from "./practice-cluster.ts";
 
 test("commands that are tested elsewhere appear on a page", () => {
   const used = new Set(PAGES.flatMap(({ text }) => blocksOf(text).map(elsewhere)));
   expect(Object.keys(ELSEWHERE).filter((beginning) => !used.has(beginning))).toEqual([]);
 });
 
-testSessions(sessionsIn(PAGES));
+testSessions(sessionsIn([...PAGES, ...PROCEDURES]));
 
 test("npm start, which page sessions replace with a shortcut, accepts flags and shuts down cleanly", async () => {
   const url = `http://127.0.0.1:${await freePort()}`;

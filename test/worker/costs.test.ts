@@ -1,4 +1,4 @@
-/** Holds the cost of jobs in docs/operations/scaling.md, and keeps the schedules of all samples within the free plan. */
+/** Holds the cost of jobs in docs/operations/durable-objects.md, and keeps the schedules of all samples within the free plan. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
@@ -113,7 +113,7 @@ async function costOfRun({ isScheduled, hasTxn, hasSubscription }: Workload): Pr
 
 /** Reads a row of the page's table. */
 function documentedCost(operation: string): Cost {
-  const { text } = PAGES.find(({ path }) => path === "docs/operations/scaling.md")!;
+  const { text } = PAGES.find(({ path }) => path === "docs/operations/durable-objects.md")!;
   const table = text.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
   const [, , requests, rows] = table.find((cells) => cells[1] === `Quiet: ${operation}`) ?? [];
   return { requests: Number(requests), rows: Number(rows) };

@@ -1,4 +1,4 @@
-/** Holds the cost of the gateway guide's idle servers in docs/operations/scaling.md. */
+/** Holds the cost of idle servers in docs/operations/durable-objects.md. */
 import { createHash } from "node:crypto";
 import { afterEach, expect, test, vi } from "vitest";
 import { connect } from "../../client/all.ts";
@@ -87,23 +87,19 @@ async function dailyCost(election: { ttl?: string | undefined } | undefined): Pr
   return { requests: perDay("requests"), rows: perDay("rows") };
 }
 
-const pageAt = (wanted: string): string => PAGES.find(({ path }) => path === wanted)!.text;
-
-function documentedCost(election: string): Cost {
-  const table = pageAt("docs/operations/scaling.md")
-    .split("\n")
+function documentedCost(row: string): Cost {
+  const table = PAGES.find(({ path }) => path === "docs/operations/durable-objects.md")!
+    .text.split("\n")
     .map((line) => line.split("|").map((cell) => cell.trim()));
-  const [, , requests, rows] = table.find((cells) => cells[1] === election)!.map((cell) => Number(cell.replace(",", "")));
+  const [, , requests, rows] = table.find((cells) => cells[1] === row)!.map((cell) => Number(cell.replace(",", "")));
   return { requests: requests!, rows: rows! };
 }
 
-const [, guideTtl] = /runAsLeader\([^)]*ttl: "(\w+)"/.exec(pageAt("docs/getting-started/gateway.md")) ?? [];
-
 test.each([
-  ["None", undefined],
-  [`With \`ttl: "${guideTtl}"\`, as in the guide`, { ttl: guideTtl }],
-  ["With the default TTL of 15 seconds", {}],
-])("the documented cost of idle servers is right for the election: %s", async (title, election) => {
+  ["A day of ten idle instances", undefined],
+  ['The same, in an election with `ttl: "1m"`', { ttl: "1m" }],
+  ["The same, in an election with the default TTL", {}],
+])("the documented cost of idle servers is right: %s", async (title, election) => {
   const [measured, documented] = [await dailyCost(election), documentedCost(title)];
   for (const name of ["requests", "rows"] as const)
     expect(Math.abs(measured[name] / documented[name] - 1), `${measured[name]} ${name}`).toBeLessThan(TOLERANCE);
