@@ -43,7 +43,10 @@ export interface ServiceFetchOptions {
    * instance's address, streams bodies above 1 MiB, and answers 502 or 503 if no instance responds. Default false.
    */
   gateway?: boolean | GatewayOptions | undefined;
-  /** Sends the requests to the instances. Default: the global `fetch`; in a gateway on Node, `node:http`. */
+  /**
+   * Sends the requests to the instances. It must pass on `init`, and must not retry writes.
+   * Default: the global `fetch`; in a gateway on Node, `node:http`.
+   */
   fetch?: ((url: string, init: RequestInit) => Response | Promise<Response>) | undefined;
 }
 

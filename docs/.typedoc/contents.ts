@@ -157,7 +157,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "services",
     title: "Services, pools and groups",
-    guides: ["recipes/services", "recipes/groups"],
+    guides: ["recipes/services", "recipes/elections"],
     sections: [
       {
         title: "Services",
@@ -180,7 +180,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "counters",
     title: "Counters and rate limits",
-    guides: ["recipes/counters", "recipes/limits"],
+    guides: ["recipes/limits"],
     sections: [
       { title: "Counters", modules: recipe("counter"), first: ["q.counter", "q.sequence"] },
       { title: "Rate limits", modules: recipe("limit|limiter|limit-subject|gcra"), first: ["q.limiter"] },

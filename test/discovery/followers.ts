@@ -1,4 +1,4 @@
-/** The programs of docs/guides/proxies-and-dns.md and docs/guides/render.md, with the configuration of these pages, and a way to ask each whether it uses an instance. */
+/** The programs of docs/guides/proxies-and-dns.md, with the configuration of that page, and a way to ask each whether it uses an instance. */
 import { spawnSync } from "node:child_process";
 import { Resolver } from "node:dns/promises";
 import { writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Limits what `fetch` changes in a forwarded request and its response. docs/reference/services.md lists what remains. */
+/** Limits what `fetch` changes in a forwarded request and its response. docs/internals/services.md lists what remains. */
 import { isNode } from "../../transport/node/modules.ts";
 import { describeDecoded, hasByteRanges, resetAcceptEncoding, wasDecoded } from "../content-encoding.ts";
 import type { Route } from "./location.ts";

@@ -1,4 +1,4 @@
-/** The sentences of docs/recipes/counters.md, through the public client. */
+/** The counters and sequences of docs/recipes/limits.md, through the public client. */
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type FullClient, outcomeOf } from "../../../client/all.ts";
 import { readCounter } from "../../../client/tiny.ts";

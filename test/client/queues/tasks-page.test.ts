@@ -1,4 +1,4 @@
-/** The options, guarantees and failures of docs/recipes/tasks.md. */
+/** The options, guarantees and failures of the tasks in docs/recipes/barriers.md. */
 import { expect } from "vitest";
 import { type FullClient, type Task, json, text } from "../../../client/all.ts";
 import { restoreTest, sentenceTests } from "./sentence-tests.ts";

@@ -1,4 +1,4 @@
-/** The sentences under Options, Guarantees and Failures in docs/recipes/groups.md. */
+/** The options, guarantees and failures of the groups in docs/recipes/elections.md. */
 import { beforeEach, expect, test } from "vitest";
 import { type JoinOptions, type Membership, type WatchGroupOptions, assign } from "../../../client/all.ts";
 import { whenGroup } from "../../../core/recipes/registry/groups.ts";

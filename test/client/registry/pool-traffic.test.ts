@@ -1,6 +1,6 @@
 /**
  * Every strategy in whole traffic patterns: three nodes that report their load, two callers and a store, on virtual time. Asserts the
- * shares that docs/recipes/pools.md promises. `POOL_SEEDS=20` runs more seeds.
+ * shares that the strategies promise. `POOL_SEEDS=20` runs more seeds.
  */
 import { describe, expect, test } from "vitest";
 import type { NodeStatus, Strategy } from "../../../client/all.ts";

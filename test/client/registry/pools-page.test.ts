@@ -1,4 +1,4 @@
-/** The sentences under Options, Guarantees and Failures in docs/recipes/pools.md. See also pool-traffic.test.ts. */
+/** The options, guarantees and failures of the pools in docs/recipes/elections.md. See also pool-traffic.test.ts. */
 import { beforeEach, expect, test } from "vitest";
 import type { NodeStatus, PickOptions, Pool, PoolMember } from "../../../client/all.ts";
 import { readPool } from "../../../core/recipes/registry/pools.ts";

@@ -1,6 +1,6 @@
 /**
  * How a gateway differs from HAProxy, by case of wire-cases.ts. `+`, `-` and `~` mean that it adds, removes or changes a part of the
- * request, or after `<`, of the response. docs/reference/services.md explains each entry.
+ * request, or after `<`, of the response. docs/internals/services.md explains each entry.
  */
 import type { WIRE_CASES } from "./wire-cases.ts";
 

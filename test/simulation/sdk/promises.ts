@@ -38,16 +38,17 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       tested(LOCK, "waits in order of arrival"),
     ],
     "Each holder has a higher fencing token than the previous one.": [tested(LOCK, "fencing tokens increase")],
-    "A guarded write fails if its sender no longer holds the lock.": ["guarded-writes", tested(LOCK, "those of a former holder fail")],
-    "A client whose lease expires while it waits gets an error, never the lock.": [
-      tested(LOCK, "never grants the lock to a client whose lease expired"),
+    "A guarded write fails if its sender no longer holds the lock or its permits.": [
+      "guarded-writes",
+      tested(LOCK, "those of a former holder fail"),
+      tested(SEMAPHORE, "guards writes as long as the permits are held"),
     ],
-    "A writer never holds the lock at the same time as a reader or another writer.": [tested(RWLOCK, "is for many readers or one writer")],
+    "A writer never holds a read-write lock at the same time as a reader or another writer.": [
+      tested(RWLOCK, "is for many readers or one writer"),
+    ],
     "A client waits only for clients that arrived before it, so neither readers nor writers starve.": [
       tested(RWLOCK, "in the order of arrival"),
     ],
-    "A downgrade keeps the fencing token, and admits no other writer.": [tested(RWLOCK, "a downgrade lets in readers but no writer")],
-    "A guarded write fails if its sender no longer holds the read-write lock.": ["guarded-writes"],
     "Permits are granted only if they fit within the limit, together with those already held.": [
       tested(SEMAPHORE, "grants permits up to its limit"),
       tested(SEMAPHORE, "never exceeds the limit"),
@@ -55,10 +56,6 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "Permits are granted in the order of arrival, so a small request never overtakes a large one.": [
       tested(SEMAPHORE, "in the order of arrival"),
       tested(SEMAPHORE, "does not overtake waiting clients"),
-    ],
-    "When you lower the limit, the current holders keep their permits and can renew them.": ["lowered-limit-keeps-holders"],
-    "A guarded write fails if its sender no longer holds its permits.": [
-      tested(SEMAPHORE, "guards writes as long as the permits are held"),
     ],
   },
   "barriers.md": {
@@ -72,6 +69,9 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "A round has exactly the given number of parties, and further ones join the next round.": [
       tested(RENDEZVOUS, "has exactly the given number in a round"),
     ],
+    "The report of a worker that has finished stays after its session ends.": [
+      tested(TASK, "a worker that disappears is lost, unless it had finished"),
+    ],
   },
   "elections.md": {
     "An election has at most one leader at a time.": ["one-holder"],
@@ -82,41 +82,10 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "Each leader has a higher term than the previous one, and an observer never sees an earlier leader after a later one, except after a restore.":
       [tested(ELECTION, "terms increase"), tested(ELECTION, "yields no leader twice")],
     "A guarded write fails if its sender is no longer the leader.": [tested(ELECTION, "guards writes with its term")],
-    "If calls of `proclaim` overlap, the value of the last one stays.": [ofPage("locks/elections", "if calls of proclaim overlap")],
-  },
-  "groups.md": {
-    "A member that leaves on purpose is reported with `leave`, and one whose lease expires with `fail`.": [
-      tested(GROUPS, "whether one left or failed"),
-    ],
-    "A member that fails and joins again has a new `incarnation` number.": [tested(GROUPS, "came back has another incarnation")],
-    "For a given list of members, each key belongs to exactly one of them.": [tested(GROUPS, "each key belongs to one member")],
+    "For a given list of a group's members, each key belongs to exactly one of them.": [tested(GROUPS, "each key belongs to one member")],
     "When a member leaves, only its keys move to other members.": [tested(GROUPS, "moves only the keys of a member that left")],
-    "A watch that has missed compacted changes gets the whole list instead.": [ofPage("registry/groups", "has missed compacted changes")],
-    "Its `me.owns` is then `false`, as after a takeover of its ID.": [ofPage("registry/groups", "the later one wins")],
-  },
-  "pools.md": {
-    "Equal nodes receive about the same number of calls, or of keys with `hash`.": [
-      ofPage("registry/pools", "equal nodes receive about the same"),
-      tested(POOLS, "distributes calls evenly over equal nodes"),
-    ],
-    "With `hash`, only the keys of a node that leaves or is avoided move to other nodes.": [
-      ofPage("registry/pools", "only the keys of a node that"),
-      tested(POOLS, "by hash moves only the keys"),
-    ],
-    "A `Pool` never avoids more than half of the nodes because of failed calls.": [tested(POOLS, "never more than half of the nodes")],
-    "A `Pool` keeps its last known nodes while the store is unreachable.": [tested(POOLS, "keeps its nodes during an outage")],
-  },
-  "counters.md": {
-    "Without `shards`, each addition returns the total directly after it, so clients that each add 1 get different values.": [
-      tested(COUNTER, "gives each its own total"),
-    ],
-    "An addition never crosses its `min` or `max`.": [tested(COUNTER, "never crosses a bound")],
-    "An addition that is repeated with the same idempotency key is applied only once.": [
-      tested(COUNTER, "with an idempotency key happens once"),
-    ],
-    "A sequence never returns the same number twice, unless you lower or delete its counter.": [
-      tested(COUNTER, "blocks of a sequence never overlap"),
-    ],
+    "A pool never avoids more than half of its nodes because of failed calls.": [tested(POOLS, "never more than half of the nodes")],
+    "An open pool keeps its last known nodes while the store is unreachable.": [tested(POOLS, "keeps its nodes during an outage")],
   },
   "config.md": {
     "Values that are published together become visible together, unless a reader's schema or codec refuses one.": [
@@ -133,17 +102,20 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "If several clients publish a key with the same expected revision, only one succeeds.": [
       tested(CONFIG, "succeeds for only one of several clients"),
     ],
-    "`conflate` skips states.": [ofPage("config/config", "conflate sends only the newest state")],
     "Overlapping changes of a key through one `config` object take effect in the order of the calls.": [
       ofPage("config/config", "overlapping changes of a key"),
     ],
-    "A `transact` counts from the end of its function.": [ofPage("config/config", "a transact counts from the end")],
   },
   "limits.md": {
     "In any period of length `per`, by the store's clock, the store grants a subject at most `limit + burst` tokens.": ["limit-per-period"],
     "The store refuses a request only if too few tokens are left, however many clients and members are involved.": ["limit-contended"],
-    "Tokens refill evenly, one every `per / limit`.": ["limit-refill"],
     "After `retryAfterMs`, the same request is allowed, unless another request has taken the tokens first.": ["limit-retry-after"],
+    "Unless you shard a counter, each addition returns the total directly after it, so clients that each add 1 get different values.": [
+      tested(COUNTER, "gives each its own total"),
+    ],
+    "A sequence never returns the same number twice, unless you lower or delete its counter.": [
+      tested(COUNTER, "blocks of a sequence never overlap"),
+    ],
   },
   "queues.md": {
     "A message is always in exactly one state: visible, delayed, in flight, dead or acknowledged.": ["queue-one-state", "queue-no-loss"],
@@ -196,33 +168,13 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "The acknowledgements of one reader may overlap and come in any order.": [ofPage("queues/topics", "acknowledgements may overlap")],
     "The highest one stays.": [ofPage("queues/topics", "acknowledgements may overlap")],
   },
-  "tasks.md": {
-    "A worker whose lease ends while it is `running` is shown as `lost`.": [
-      tested(TASK, "a worker that disappears is lost, unless it had finished"),
-    ],
-    "The report of a worker that has finished stays after its lease ends.": [
-      tested(TASK, "a worker that disappears is lost, unless it had finished"),
-    ],
-    "With `ifRevision`, the specification is replaced only if nobody else has changed it.": [
-      tested(TASK, "all clients see the task and its progress"),
-    ],
-    "A delayed report does not overwrite a newer one of the same client, and overlapping writes on one task object take effect in order.": [
-      ofPage("queues/tasks", "overlapping calls on one task object"),
-      tested(TASK, "a report that arrives late does not undo a newer one"),
-    ],
-    "Over HTTP, wait for each response before you send the next report.": "advice",
-  },
   "services.md": {
-    "An instance that stops sending heartbeats is removed at most one second after its TTL, or one more TTL later if the cluster's leader changes.":
-      ["service-expires"],
-    "On Workers, it can be removed up to half a TTL late.": [
+    "An instance that stops sending heartbeats is removed when its TTL ends, or a little later.": [
+      "service-expires",
       tested("adapters/durable-object-storage/sql-lease-deadlines.test.ts", "a lease expires at most half a TTL late"),
     ],
     "Registrations do not expire while the cluster has no leader.": ["lease-needs-leader"],
     "If the store cannot answer, you get an error, never an empty list.": ["service-list-complete"],
-    "A `down` event has a `cause`: `delete`, `expire`, or `changed` if the instance no longer matches your filter.": [
-      "service-down-reason",
-    ],
     "An instance whose health check is failing stays `critical` when it registers again with the same check.": ["health-check-kept"],
   },
 };
