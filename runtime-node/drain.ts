@@ -4,6 +4,7 @@
  */
 import { performance } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isReason } from "../core/errors.ts";
 import type { Runners } from "../core/leader/create-runners.ts";
 import type { NodeId } from "../core/raft/types.ts";
 import type { LocalMember } from "./open-member.ts";
@@ -16,6 +17,8 @@ export const DRAIN_MS = {
   brief: 2_000,
   /** For a transfer of leadership, during the wait for deliveries. */
   handOver: 2_000,
+  /** For the followers to learn of that transfer. */
+  followers: 2_000,
   /** For writes in progress, such as the records of abandoned deliveries. */
   writes: 2_000,
 };
@@ -44,7 +47,7 @@ export async function drain(member: DrainedMember, deliveries: Deliveries, limit
     await handOver(member);
     const leadsAgain = (): boolean => count < HAND_OVERS_MAX && replica.term > term && member.consensus.status().leading;
     await waitUntil(() => isOver() || leadsAgain(), deadlineMs - performance.now());
-    if (isOver() || deadlineMs - performance.now() < DRAIN_MS.handOver) break;
+    if (isOver() || deadlineMs - performance.now() < DRAIN_MS.handOver + DRAIN_MS.followers) break;
   }
   await waitUntil(isOver, deadlineMs - performance.now());
   if (!deliveries.hasDeliveries()) return;
@@ -88,6 +91,20 @@ async function handOver(member: DrainedMember): Promise<void> {
   } finally {
     replica.holdProposals(false);
   }
+  await untilFollowersKnow(member);
+}
+
+/**
+ * A follower that has not heard of the successor still forwards writes to this member. If the connection closed under them, their outcome
+ * would be unknown. Its first answer shows that it has read what was waiting for it, and the second that what it sent then has arrived.
+ */
+async function untilFollowersKnow({ replica, consensus, logger }: DrainedMember): Promise<void> {
+  const deadlineMs = performance.now() + DRAIN_MS.followers;
+  const roundTrip = (id: NodeId): Promise<unknown> =>
+    consensus.callPeer(id, {}, Math.max(0, deadlineMs - performance.now())).catch((error: unknown) => error);
+  const peers = replica.members().filter(({ id }) => id !== replica.memberId);
+  const answers = await Promise.all(peers.map(({ id }) => roundTrip(id).then(() => roundTrip(id))));
+  if (answers.some((answer) => isReason(answer, "timeout"))) logger.info("a member has not answered since the transfer of leadership");
 }
 
 /** The reachable voters, the most up-to-date one first. Empty unless this member leads. */

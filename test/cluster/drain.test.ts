@@ -3,10 +3,12 @@ import { once } from "node:events";
 import { type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
+import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { connect } from "../../client/all.ts";
+import { DRAIN_MS } from "../../runtime-node/drain.ts";
 import { startServer } from "../../runtime-node/server.ts";
-import { Cluster } from "../helpers/start-cluster.ts";
+import { Cluster, type ClusterMember } from "../helpers/start-cluster.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
 import { untilTrue } from "../helpers/until-ready.ts";
 
@@ -105,7 +107,7 @@ test.each([1, 3])("a second signal abandons the deliveries, which say why and co
   process.signal("SIGTERM");
   await untilDraining(url);
   // Signals in quick succession count as one, and a third would not wait for the records.
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  await sleep(500);
   expect(await process.kill("SIGTERM")).toMatchObject({ code: 143 });
   await cluster.restart(name);
   await receiver.until("next");
@@ -132,6 +134,19 @@ test.each([
   await untilTrue(() => statuses.length > 200, { what: () => "the first writes" });
   await Promise.all([leader.process.kill("SIGTERM"), ...writers]);
   expect(statuses.filter((status) => status >= 300)).toEqual([]);
+});
+
+test("a leader that stops waits for a slow follower, which would send writes into a closed connection", async () => {
+  const cluster = await startCluster(3);
+  const leader = cluster.member(await cluster.untilLeader());
+  const [slow, successor] = cluster.members.filter((member) => member !== leader) as [ClusterMember, ClusterMember];
+  slow.process.signal("SIGSTOP");
+  await fetch(`${successor.url}/v1/kv/key`, { method: "PUT", body: "1" }); // makes it the most up-to-date one
+  const beganMs = performance.now();
+  expect(await leader.process.kill("SIGTERM")).toMatchObject({ code: 0 });
+  expect(performance.now() - beganMs).toBeGreaterThan(DRAIN_MS.followers / 2);
+  slow.process.signal("SIGCONT");
+  expect(leader.process.output()).toContain("a member has not answered since the transfer of leadership");
 });
 
 test("an embedded server closes although a delivery hangs, and records that", async () => {
