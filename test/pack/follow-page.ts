@@ -45,7 +45,6 @@ const QUIET = {
   WRANGLER_SEND_METRICS: "false",
   npm_config_audit: "false",
   npm_config_fund: "false",
-  npm_config_prefer_offline: "true",
   npm_config_update_notifier: "false",
 };
 
