@@ -91,6 +91,15 @@ describe("TcpTransport", () => {
     expect(one.refused).toEqual([reason]);
   });
 
+  const recorded = readFileSync(new URL("../../test/upgrade/fixtures/peer-hello.json", import.meta.url), "utf8");
+  test.each(Object.entries(JSON.parse(recorded) as Record<string, string>))("hears a peer of %s without a question", async (_, hex) => {
+    const one = await start("1");
+    const socket = connect(one.transport.ports()[0]!, "127.0.0.1").on("error", () => {});
+    onTestFinished(() => void socket.destroy());
+    socket.write(Buffer.concat([Buffer.from(hex, "hex"), encodeFrame({ m: "first" })]));
+    await expect.poll(() => one.host.messages).toEqual([{ from: "2", message: "first" }]);
+  });
+
   describe("a peer that names no protocol", () => {
     /** Connects as such a peer, sends a message and a call at once, and waits for the question about its facts. */
     async function connectAs(port: number, boot = 1) {
