@@ -214,6 +214,13 @@ test("in a namespace, only the cluster's alarm CORRUPT advises replacing a membe
   expect(adviceFor({ namespaceAlarms: alarms })).toMatch(/^If the namespace has moved.*alarm disarm --endpoints URL\/ns\/orders`\.$/);
 });
 
+test("the alarm CORRUPT may be from a mirror, which is said before the advice to remove a member and accept writes again", () => {
+  const { summary, works, next } = incidentReport(facts({ alarms: [{ memberId: "1", alarm: "corrupt" }] }));
+  expect(summary).toMatch(/cut-over of a mirror.*writes are refused/);
+  expect(works).toMatch(/^Reads and watches work/);
+  expect(next[0]).toMatch(/^If the store has moved.*--thaw/);
+});
+
 test.each([
   [79, 100, "ok", "accepts all requests"],
   [80, 100, "warning", "accepts all requests"],

@@ -258,14 +258,16 @@ function brokenStore(
   }
   const corrupt = alarms.find(({ alarm }) => alarm === "corrupt");
   if (corrupt !== undefined) {
+    // The alarm does not say who has raised it. To disarm that of a mirror would leave two stores that accept writes.
     const name = nameOf(members, corrupt.memberId);
     return {
       state: "bad",
-      summary: `The data of ${name} differs from that of the others, so all requests are refused.`,
+      summary: `The data of ${name} differs from that of the others, or the cut-over of a mirror has frozen the store, so writes are refused.`,
       since,
-      works: "Nothing, until the alarm is disarmed.",
+      works: `Reads and watches work, but may be wrong at ${name} if its data differs.`,
       next: [
-        `Remove ${name}: \`quorate member remove ${hexId(corrupt.memberId)}\`. Then add it again with an empty disk, as docs/operations/cluster.md says under “Replace a disk or a machine”.`,
+        "If the store has moved, use its new address and skip the other steps. To abandon a cut-over, run the mirror with `--thaw`.",
+        `Otherwise, remove ${name}: \`quorate member remove ${hexId(corrupt.memberId)}\`. Then add it again with an empty disk, as docs/operations/cluster.md says under “Replace a disk or a machine”.`,
         "Run `quorate alarm disarm`.",
       ],
     };
