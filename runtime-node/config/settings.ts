@@ -260,7 +260,7 @@ const SETTINGS = {
     )
       .optional()
       .describe(
-        "How much history to keep; older history is deleted. auto keeps 64 MiB, twice the live data or the last hour, whichever is most, unless writes need the space. Default: auto; in a cluster that was founded before auto existed, all until writes need the space.",
+        "How much history to keep; older history is deleted. auto keeps 64 MiB, twice the live data or the last hour, whichever is most, unless writes need the space. Default: auto.",
       ),
   },
   Backups: {
