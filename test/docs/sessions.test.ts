@@ -11,6 +11,7 @@ import { untilReady } from "../helpers/until-ready.ts";
 import { PAGES } from "./pages.ts";
 import { ELSEWHERE, elsewhere, sessionsIn, testSessions } from "./play-page.ts";
 import { PROCEDURES } from "./practice-cluster.ts";
+import { withFaults } from "./runbook-faults.ts";
 
 test("commands that are tested elsewhere appear on a page", () => {
   const used = new Set(PAGES.flatMap(({ text }) => blocksOf(text).map(elsewhere)));
