@@ -18,7 +18,7 @@ test("commands that are tested elsewhere appear on a page", () => {
   expect(Object.keys(ELSEWHERE).filter((beginning) => !used.has(beginning))).toEqual([]);
 });
 
-testSessions(sessionsIn([...PAGES, ...PROCEDURES]));
+testSessions(sessionsIn([...PAGES, ...PROCEDURES]).map(withFaults));
 
 test("npm start, which page sessions replace with a shortcut, accepts flags and shuts down cleanly", async () => {
   const url = `http://127.0.0.1:${await freePort()}`;
