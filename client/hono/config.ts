@@ -72,7 +72,7 @@ export function config<T extends object>(
  * true if they may be older than `maxAge`, because the store did not respond.
  *
  * Each value is converted to the type of its default. The middleware polls instead of watching, because many serverless hosts freeze
- * between requests.
+ * between requests. Booleans are `true` or `false`, `yes` or `no`, `on` or `off`, `1` or `0`, in any case.
  * @param client clients with the same address share their values
  */
 export function config<T extends object>(

@@ -79,7 +79,11 @@ const MISSING_IN_TEXT = /^(null)?$|\bundefined\b|\[object /;
 /**
  * Creates middleware that runs each request with an `Idempotency-Key` header once, and replays the stored response to retries. It responds
  * with 409 while the first request is in progress, with 422 if the key was used for a different request, and with 410 if the response
- * cannot be replayed.
+ * cannot be replayed. A replay has the header `Idempotent-Replayed: true`.
+ *
+ * A retry must name the same host, in `Quorate-Service`, `X-Forwarded-Host` or `Host`; ports and IP addresses are not compared. If the
+ * handler fails with an unknown outcome and that becomes a 503 without `Retry-After`, retries get a 500 that says so. During an outage, the
+ * response waits up to 10 seconds to be saved, or for `timeout` if that is set or the client has `waitUntil`.
  * @throws QuorateError `badField` without `owner`
  */
 export function idempotent(client: ClientSource, options: IdempotentOptions): MiddlewareHandler {

@@ -1,18 +1,30 @@
-/** Runs the samples of docs/guides/python.md with the credentials of an app. */
+/** Runs the samples of docs/guides/http.md with the variables of an app on a cluster. */
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { defineJobs, job } from "../../client/all.ts";
+import { blocksOf, playSession } from "../../docs/examples/session.ts";
 import { PAGES, codeBlocks } from "../docs/pages.ts";
 import { createApp } from "../helpers/create-app.ts";
 import { freePort } from "../helpers/free-port.ts";
-import { startQuorate } from "../helpers/start-quorate.ts";
-import type { ServerProcess } from "../helpers/start-server.ts";
+import { Cluster } from "../helpers/start-cluster.ts";
 import { tempDir } from "../helpers/temp-dir.ts";
+import { WAIT_TIMEOUT_MS } from "../helpers/wait-timeout.ts";
 import { INSTALL_MS, pipInstall } from "./pip-install.ts";
 import { Program } from "./program.ts";
 
-let server: ServerProcess | undefined;
+const PAGE = PAGES.find(({ path }) => path === "docs/guides/http.md")!;
+
+/** Like the page's `call`, but returns only the status, also of a refusal. */
+const STATUS = `
+def status(*args, **options):
+    try:
+        return call(*args, **options).status_code
+    except httpx.HTTPStatusError as error:
+        return error.response.status_code
+`;
+
+let cluster: Cluster | undefined;
 let flask: Program | undefined;
 let env: Record<string, string>;
 let url: string;
@@ -20,17 +32,17 @@ let url: string;
 beforeAll(async () => {
   const packages = await pipInstall("httpx==0.28.1", "flask==3.1.2", "standardwebhooks==1.4.2");
   const folder = tempDir("python-guide");
-  const blocks = codeBlocks(PAGES.find(({ path }) => path === "docs/guides/python.md")!);
-  writeFileSync(join(folder, "shop.py"), blocks.flatMap(({ language, code }) => (language === "python" ? code : [])).join("\n"));
-  server = await startQuorate({ flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
-  env = { ...(await createApp("shop", [server.url])), PYTHONPATH: `${packages}:${folder}`, PYTHONUNBUFFERED: "1" };
+  const samples = codeBlocks(PAGE).flatMap(({ language, code }) => (language === "python" ? code : []));
+  writeFileSync(join(folder, "shop.py"), [...samples, STATUS].join("\n"));
+  cluster = await Cluster.start({ size: 3, flags: ["--namespaces", "*", "--push-hosts", "127.0.0.1"] });
+  env = { ...(await createApp("shop", cluster.urls)), PYTHONPATH: `${packages}:${folder}`, PYTHONUNBUFFERED: "1" };
   const port = await freePort();
   url = `http://127.0.0.1:${port}/api/jobs`;
   flask = new Program("python3", ["-m", "flask", "--app", "shop", "run", `--port=${port}`], env);
   await flask.until(/Running on/);
   await python(`declare("${url}")`);
 }, INSTALL_MS);
-afterAll(() => Promise.all([flask?.kill(), server?.stop()]));
+afterAll(() => Promise.all([flask?.kill(), cluster?.stop()]));
 
 /** Runs statements with the page's definitions. @returns their output */
 async function python(statements: string): Promise<string> {
@@ -39,29 +51,36 @@ async function python(statements: string): Promise<string> {
   return stdout.trim();
 }
 
+test("the curl samples work when QUORATE_URL lists a cluster", async () => {
+  expect(env["QUORATE_URL"]!.split(",")).toHaveLength(3);
+  await playSession(blocksOf(PAGE.text), { env, commandMs: WAIT_TIMEOUT_MS });
+});
+
 test("a lock outlasts its TTL, reports its loss, fences writes, and is released", async () => {
   const output = await python(`
 with lock("deploy", ttl=6) as (hold, lost):
-    print(store.post("/locks/deploy?wait=8s").status_code, lost.is_set())
-    store.delete("/locks/deploy", params={"force": "True"}).raise_for_status()
+    print(status("POST", "locks/deploy?wait=8s", timeout=30), lost.is_set())
+    call("DELETE", "locks/deploy", params={"force": "True"})
     deploy("v2")
-    print(lost.wait(30), store.put("/kv/deployed", content="v1", headers={"Quorate-Guard": hold["guard"]}).status_code)
-print(store.get("/kv/deployed").text, store.post("/locks/deploy").json()["fence"] > hold["fence"])`);
+    print(lost.wait(30), status("PUT", "kv/deployed", {"Quorate-Guard": hold["guard"]}, content="v1"))
+print(call("GET", "kv/deployed").text, call("POST", "locks/deploy").json()["fence"] > hold["fence"])`);
   expect(output).toBe("423 False\nTrue 409\nv2 True");
 });
 
-test("the rate limit counts each user", async () => {
-  expect(await python(`print(*map(may_send_mail, [7, 7, 7, 7, "a/b"]))`)).toBe("True True True False True");
+test("a rate limit counts each user", async () => {
+  const output = await python(`print(*(status("POST", f"limits/mail/user-{user}?limit=3&per=1h") for user in [7, 7, 7, 7, "a%2Fb"]))`);
+  expect(output).toBe("200 200 200 429 200");
 });
 
 test("a job and a cron run are delivered, and a failure keeps its error", async () => {
   await python(`
-assert enqueue_welcome("zoë@example.com") == enqueue_welcome("zoë@example.com")
-store.post("/queues/mail.welcome", json={}).raise_for_status()
-store.post("/schedules/mail.digest/run").raise_for_status()`);
+enqueue = lambda: call("POST", "queues/mail.welcome", {"Idempotency-Key": "zoe"}, json={"email": "zoë@example.com"}).json()["id"]
+assert enqueue() == enqueue()
+call("POST", "queues/mail.welcome", json={})
+call("POST", "schedules/mail.digest/run")`);
   await flask!.until(/zoë@example.com/);
   await flask!.until(/sending the digest/);
-  const attempts = (name: string) => () => python(`print(store.get("/queues/mail.${name}/target/attempts").text)`);
+  const attempts = (name: string) => () => python(`print(call("GET", "queues/mail.${name}/target/attempts").text)`);
   await expect.poll(attempts("digest")).toContain('"delivered"');
   await expect.poll(attempts("welcome")).toMatch(/^(?=.*"delivered").*KeyError: 'email'/);
 });
@@ -80,3 +99,42 @@ test("the route passes the check of `sync`, with the keys that the SDK derives",
   const jobs = defineJobs({ welcome: job({}, () => {}), digest: job({ cron: "0 3 * * *" }, () => {}) }, { name: "mail", env });
   expect(await jobs.sync({ url, log: () => {} })).toEqual({ added: [], changed: [], removed: [] });
 });
+
+test("an instance that has expired registers again", async () => {
+  const output = await python(`
+listed = lambda: call("GET", "services/search").json()["instances"]
+with registered("search", "http://127.0.0.1:5000", ttl=6):
+    [first] = listed()
+    call("DELETE", f"kv//quorate/services/search/{first['id']}")
+    while not listed():
+        time.sleep(0.2)
+    print(listed()[0]["id"] == first["id"], listed()[0]["incarnation"] > first["incarnation"])`);
+  expect(output).toBe("True True");
+});
+
+test(
+  "an instance stays registered, and a write happens once, when the member that it uses is lost",
+  { timeout: 4 * WAIT_TIMEOUT_MS },
+  async () => {
+    // The leader is the worst one to lose, because the others respond with 503 until they have elected another.
+    const leader = cluster!.member(await cluster!.untilLeader());
+    const urls = env["QUORATE_URL"]!.split(",");
+    const isLeader = (one: string): number => Number(one.startsWith(`${leader.url}/`));
+    const QUORATE_URL = urls.toSorted((a, b) => isLeader(b) - isLeader(a)).join(",");
+    const script = `from shop import *
+pick = lambda: call("GET", "services/mail/pick").json()
+with registered("mail", "http://127.0.0.1:5000", ttl=9):
+    before = pick()
+    print("registered")
+    input()
+    call("PUT", "kv/failover", {"If-None-Match": "*"}, content="written")
+    time.sleep(18)
+    print(pick() == before, call("GET", "kv/failover").text)
+print(status("GET", "services/mail/pick"))`;
+    const instance = new Program("python3", ["-c", script], { ...env, QUORATE_URL });
+    await instance.until(/registered/);
+    await leader.process.kill("SIGKILL");
+    instance.type("\n");
+    expect(await instance.ended).toEqual({ code: 0, stdout: "registered\nTrue written\n404\n", stderr: "" });
+  },
+);

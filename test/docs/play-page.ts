@@ -23,6 +23,7 @@ export const ELSEWHERE: Readonly<Record<string, string>> = {
   "npm run demo:browser": "test/browser",
   "npm run example": "test/examples",
   "npm run sim": "test/simulation; pages.test.ts looks at the flags",
+  v1: "test/clients/python-guide.test.ts, with the variables of an app on a cluster",
   "quorate mirror": "test/cli/mirror.test.ts, between stores of all kinds",
 };
 
