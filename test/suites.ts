@@ -51,6 +51,7 @@ const REPETITIONS = [
 /** Integration tests that the matrix suite runs too, with more cases: see helpers/matrix.ts. */
 export const HAS_MATRIX_CASES: readonly string[] = [
   "test/deploy/recovery.test.ts",
+  "test/pack/released-manual.test.ts",
   ...["conformance", "members"].map((name) => `test/runtimes/${name}.test.ts`),
   "test/upgrade/rolling.test.ts",
 ];

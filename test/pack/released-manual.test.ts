@@ -1,6 +1,6 @@
 /**
  * The samples of the newest release's written manual work with this build, as they are or after a step of the changelog. TypeScript is
- * compiled, and commands and the apps of the guides are run, unless today's manual has the same ones and so runs them already.
+ * compiled. The matrix suite also runs the commands and the apps of the guides, unless today's manual has the same ones.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ import { FROM_EMPTY_FOLDER } from "../docs/empty-folder-pages.ts";
 import { PAGES, type Page, codeBlocks, pagesIn } from "../docs/pages.ts";
 import { type Session, sessionsIn, testSessions } from "../docs/play-page.ts";
 import { compileAgainstSources, hasProgram } from "../docs/programs.ts";
+import { onlyInMatrix } from "../helpers/matrix.ts";
 import { NEEDS_HISTORY, NEWEST_RELEASE, NEWEST_RELEASE_VERSION, hasRelease, unpackRelease } from "../helpers/release.ts";
 import { PROJECT_ROOT } from "../helpers/start-quorate.ts";
 import { testGuides, testReadmeApp } from "./test-guides.ts";
@@ -62,11 +63,13 @@ describe.skipIf(released.length === 0)(`the manual of ${NEWEST_RELEASE_VERSION} 
     expect(compileAgainstSources(programs)).toEqual([]);
   });
 
-  const today = sessionsIn(PAGES).map(commandsOf);
-  testSessions(sessionsIn(manual).filter((session) => !today.some((commands) => isDeepStrictEqual(commands, commandsOf(session)))));
+  describe.each(onlyInMatrix("is followed"))("%s", () => {
+    const today = sessionsIn(PAGES).map(commandsOf);
+    testSessions(sessionsIn(manual).filter((session) => !today.some((commands) => isDeepStrictEqual(commands, commandsOf(session)))));
 
-  const guidePath = (name: string): string => `docs/getting-started/${name}`;
-  const guides = FROM_EMPTY_FOLDER.filter((name) => hasOtherSamples(guidePath(name)));
-  testGuides(guides, (name) => textIn(manual, guidePath(name)));
-  if (manual.length > 0 && hasOtherSamples("README.md")) testReadmeApp(textIn(manual, "README.md"));
+    const guidePath = (name: string): string => `docs/getting-started/${name}`;
+    const guides = FROM_EMPTY_FOLDER.filter((name) => hasOtherSamples(guidePath(name)));
+    testGuides(guides, (name) => textIn(manual, guidePath(name)));
+    if (manual.length > 0 && hasOtherSamples("README.md")) testReadmeApp(textIn(manual, "README.md"));
+  });
 });
