@@ -16,7 +16,7 @@ Names and meanings follow [etcd](https://etcd.io/docs/v3.4/op-guide/configuratio
 
 - Defaults are in parentheses. An asterisk marks settings that etcd lacks, and a dagger (†) those that must be the same on each member.
 - URLs are \`http://HOST:PORT\` or \`https://HOST:PORT\`. Several values are separated by commas.
-- Sizes and times can have units: \`8GiB\`, \`300ms\`, \`1h30m\`. Letter case does not matter; \`yes\`, \`no\`, \`on\` and \`off\` are booleans.
+- Sizes and times can have units: \`8GiB\`, \`300ms\`, \`1h30m\`. A \`DURATION\` needs its unit, except in a file, where a bare number means nanoseconds, as in etcd. Letter case does not matter; \`yes\`, \`no\`, \`on\` and \`off\` are booleans.
 
 ## Configuration file
 

@@ -23,10 +23,9 @@ interface Link {
 
 /** The pages that take a user from installation to production, in reading order. */
 const MANUAL = [
-  "getting-started/installation",
   "getting-started/quick-start",
   "getting-started/concepts",
-  "getting-started/gateway",
+  "guides/javascript-client",
   "recipes/services",
   "recipes/config",
   "recipes/locks",
@@ -34,7 +33,7 @@ const MANUAL = [
   "guides/testing",
   "operations/deployment",
   "operations/cluster",
-  "operations/troubleshooting",
+  "operations/apps",
 ];
 
 /** A page, named by its heading. @param path without the extension */
@@ -55,21 +54,8 @@ function pagesIn(folder: string, first: readonly string[] = []): Link[] {
   return paths.filter((path) => !MANUAL.includes(path)).map(linkTo);
 }
 
-const PLATFORMS = ["cloudflare-workers", "nextjs-vercel", "deno", "aws-lambda"];
-const OPERATIONS = [
-  "tls",
-  "helm",
-  "durable-objects",
-  "apps",
-  "scaling",
-  "backup-and-restore",
-  "history",
-  "console",
-  "monitoring",
-  "migrating",
-  "upgrading",
-  "upgrade-notes",
-];
+const PLATFORMS = ["gateway", "cloudflare-workers", "nextjs-vercel"];
+const OPERATIONS = ["troubleshooting", "monitoring", "backup-and-restore", "history", "helm", "durable-objects", "migrating", "upgrading"];
 
 const reference = pagesIn("reference", ["guarantees", "limits-and-errors", "performance", "sdk", "v1", "cli", "configuration"]);
 const isOfSdk = ({ link }: Link): boolean => link.startsWith("/reference/sdk-");
@@ -84,8 +70,8 @@ const forUsers = [
         collapsed: true,
         items: [...pagesIn("getting-started", PLATFORMS), { text: "Examples", link: "/examples/" }],
       },
-      { text: "More recipes", collapsed: true, items: pagesIn("recipes", ["README", "queues"]) },
-      { text: "Clients and tools", collapsed: true, items: pagesIn("guides", ["javascript-client", "hono-middleware", "http"]) },
+      { text: "More recipes", collapsed: true, items: pagesIn("recipes", ["queues", "push"]) },
+      { text: "Clients and tools", collapsed: true, items: pagesIn("guides", ["hono-middleware", "http"]) },
       { text: "Operations", collapsed: true, items: pagesIn("operations", OPERATIONS) },
       {
         text: "APIs and limits",
@@ -113,8 +99,6 @@ export default defineConfig({
   cacheDir: process.env["DOCS_CACHE"] ?? join(DOCS, ".vitepress", "cache"),
   rewrites: {
     "examples/README.md": "examples/index.md",
-    "examples/:name/README.md": "examples/:name/index.md",
-    "recipes/README.md": "recipes/index.md",
   },
   ignoreDeadLinks: [/^https?:\/\/(localhost|127\.)/], // the reader's own server
   markdown: {
@@ -135,8 +119,7 @@ export default defineConfig({
       options: { _render: (source, env, markdown) => (NOT_SEARCHED.test(env.relativePath) ? "" : markdown.render(source, env)) },
     },
     nav: [
-      { text: "Manual", link: "/getting-started/installation" },
-      { text: "Recipes", link: "/recipes/" },
+      { text: "Manual", link: "/getting-started/quick-start" },
       { text: "HTTP API", link: "/reference/v1" },
       { text: "Contributing", link: "/internals/contributing" },
     ],
