@@ -1,7 +1,7 @@
 /**
  * `npm run example -- NAME` runs the shell session of an example, command by command, with its edge function in workerd.
  *
- * `Q` is the address of the store: `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function.
+ * `Q` is the address of the store: the first in `QUORATE_URL`, or else a new, empty server. `EDGE` is the address of the edge function.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
@@ -27,7 +27,7 @@ async function play(name: string): Promise<void> {
   const store = given ?? started.adopt(await startQuorate({ flags }), (server) => server.stop()).url;
   const variables = { QUORATE_URL: store, ...SECRETS, ...(isApp && (await createApp(name, [store]))) };
   const worker = started.adopt(await startWorker(join(FOLDER, name, "edge.ts"), variables), (edge) => edge.stop());
-  const env = { Q: store, EDGE: worker.url };
+  const env = { Q: store.split(",")[0]!, EDGE: worker.url };
   const output = Object.entries(env).map(([variable, value]) => `${variable}=${value}`);
   show(`# ${name}: ${output.join(" ")}\n\n`);
   try {
