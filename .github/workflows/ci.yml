@@ -40,7 +40,7 @@ jobs:
         run: npm ci && npm test
       - if: runner.os != 'Windows'
         run: npm ci && npm test
-      - run: npm run example -- lock
+      - run: npm run example -- hono
       - run: npm pack . ./client && node test/pack/smoke.ts
       # This step is last, because the server runs until the job ends.
       - name: npm ci && npm start

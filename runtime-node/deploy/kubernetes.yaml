@@ -1,8 +1,8 @@
 # Three members, each on its own node and volume:
 #   kubectl apply -f runtime-node/deploy/kubernetes.yaml
-# Build the image with runtime-node/deploy/Dockerfile. Clients in the namespace use http://quorate:2379. TLS and users are not set up here:
-# the Helm chart in helm/quorate has both. Use a NetworkPolicy to limit port 2380 to the members.
-# docs/operations/helm.md, "Without Helm", explains how to secure and restore these members.
+# Build the image with runtime-node/deploy/Dockerfile. Clients in the Kubernetes namespace use the service `quorate`.
+# The members start only once you have added certificates and a password: see docs/operations/helm.md, "Without Helm". The Helm chart in
+# helm/quorate does that for you.
 apiVersion: v1
 kind: Service
 metadata:
@@ -83,26 +83,11 @@ spec:
       containers:
         - name: quorate
           image: quorate
-          # An earlier image ignores QUORATE_DEFAULT_… and would run three separate stores, so it gets them as ordinary variables.
-          command:
-            - sh
-            - -c
-            - |
-              if [ -z "$QUORATE_DEFAULT_DATA_DIR" ]; then
-                for name in $(env | sed -n 's/^QUORATE_DEFAULT_\([A-Z0-9_]*\)=.*/\1/p'); do
-                  printenv "QUORATE_$name" >/dev/null || export "QUORATE_$name=$(printenv "QUORATE_DEFAULT_$name")"
-                done
-              fi
-              exec quorate "$@"
-            - quorate
           args: [serve]
           # Flags, other variables and a settings file take precedence over a default.
           env:
             - name: QUORATE_NAME
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
-            # Every pod that reaches the ports has full access. Remove this when you have set a password and peer certificates.
-            - name: ALLOW_NONE_AUTHENTICATION
-              value: "yes"
             - name: QUORATE_DEFAULT_INITIAL_CLUSTER
               value: quorate-0=http://quorate-0.quorate-members:2380,quorate-1=http://quorate-1.quorate-members:2380,quorate-2=http://quorate-2.quorate-members:2380
             - name: QUORATE_DEFAULT_INITIAL_CLUSTER_TOKEN

@@ -33,7 +33,7 @@ type Appearance = "light" | "dark";
 /** Every page with some content, and the appearance of its screenshot in the manual, if there is one. */
 const PLACES: readonly { readonly place: string; readonly picture?: Appearance }[] = [
   { place: "overview", picture: "dark" },
-  { place: "incident", picture: "dark" },
+  { place: "incident" },
   { place: "timeline" },
   { place: "members" },
   { place: "backups" },

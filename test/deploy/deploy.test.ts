@@ -188,22 +188,10 @@ describe("Kubernetes", () => {
       expect(founders).toContain(`${name}=${environment["QUORATE_DEFAULT_INITIAL_ADVERTISE_PEER_URLS"]}`);
     }
   });
+});
 
-  test.skipIf(process.platform === "win32")(
-    "only an image that ignores defaults gets them as variables, and never in place of the operator's",
-    () => {
-      const { command, args } = (manifests.at(-1) as StatefulSet).spec!.template.spec!.containers[0]!;
-      const bin = tempDir("bin");
-      writeFileSync(join(bin, "quorate"), '#!/bin/sh\nprintf %s "$*|$QUORATE_INITIAL_CLUSTER|$QUORATE_LOG_LEVEL"', { mode: 0o755 });
-      const pod = { QUORATE_DEFAULT_INITIAL_CLUSTER: "a=x, b=y", QUORATE_DEFAULT_LOG_LEVEL: "info", QUORATE_LOG_LEVEL: "debug" };
-      const startedWith = (image: Environment): string => {
-        const env = { ...image, ...pod, PATH: `${bin}:${process.env["PATH"]}` };
-        return execFileSync(command![0]!, [...command!.slice(1), ...args!], { env, encoding: "utf8" });
-      };
-      expect(startedWith({ QUORATE_DATA_DIR: "/var/lib/quorate" })).toBe("serve|a=x, b=y|debug");
-      expect(startedWith(imageEnvironment())).toBe("serve||debug");
-    },
-  );
+test.each(["Dockerfile", "fly.toml", "kubernetes.yaml"])("%s does not open the store to its network", (name) => {
+  expect(file(name).replace(/#.*/g, "")).not.toContain("ALLOW_NONE_AUTHENTICATION");
 });
 
 test("the image, the Compose files and fly.toml set only defaults, which yield to a settings file", () => {
