@@ -132,7 +132,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "queues",
     title: "Queues and topics",
-    guides: ["recipes/queues", "recipes/topics"],
+    guides: ["recipes/queues"],
     sections: [
       {
         title: "Queues",
@@ -146,7 +146,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "push",
     title: "Push delivery and schedules",
-    guides: ["recipes/push", "recipes/schedules", "recipes/subscriptions"],
+    guides: ["recipes/push", "guides/jobs"],
     sections: [
       { title: "Targets", modules: recipe("target(-.*)?"), first: ["Queue.pushTo", "Queue.target"] },
       { title: "Verifying deliveries", modules: /^client\/push\/(verify-delivery|request-parts)$/ },

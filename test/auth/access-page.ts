@@ -21,9 +21,9 @@ const HEAD = `# Required permissions
 While authentication is on, each call needs one of these access levels. While it is off, all calls are allowed.
 
 - **anyone**: no credentials.
-- **any user**: a name and password, a token, a certificate, or a [platform's identity](../guides/workload-identity.md).
+- **any user**: a name and password, a token, a certificate, or a [platform's identity](../guides/access-control.md#workload-identity).
 - **any user or scoped token**: a [scoped token](../guides/access-control.md) is also accepted, whatever it allows.
-- **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`, and can also be [granted by name](../guides/access-control.md#grant-access-to-recipes).
+- **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`, and can also be [granted by name](../guides/access-control.md#grants).
 - **\`root\`**: the role \`root\`, and no scoped token.
 
 The [HTTP API reference](v1.md) gives the level of each v1 operation, and this page covers the other APIs. The [console](../operations/console.md) makes the same calls as any other client.

@@ -13,7 +13,10 @@ import { PART, STATE, conditionKey, queueKey } from "./queue-keys.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, isAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 
-/** Condition for delivering the messages of a queue. `manual`: it is opened by setting `open`. */
+/**
+ * Condition for delivering the messages of a queue. `size` opens it when that many messages are visible, `has` when a message with that
+ * `itemName` is added later, and `members` when the group has that many members. `manual`: it is opened by setting `open`.
+ */
 export type Gate = {
   open: boolean;
   /** `latch`: it stays open once it has opened. `cycle`: it closes when the queue is empty. */

@@ -1,4 +1,4 @@
-/** The options, guarantees and failures of docs/recipes/topics.md. */
+/** The options, guarantees and failures of topics, in docs/recipes/queues.md. */
 import { expect } from "vitest";
 import { type FullClient, type TopicMessage, json } from "../../../client/all.ts";
 import { deleteCursor } from "../../../client/tiny.ts";

@@ -126,23 +126,7 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       tested("core/api/v1/operations/queues/queue-groups.test.ts", "members and clients take from behind a busy group"),
     ],
     "A message that is added again with the same idempotency key is stored only once.": ["enqueue-once"],
-  },
-  "push.md": {
-    "Every message is pushed until it is acknowledged or becomes a dead letter, even if the cluster's leader changes.": ["push-no-loss"],
-    "The messages of a group are pushed in order, one at a time.": ["push-group-order"],
-    "All attempts to push a message have the same `webhook-id`, and different messages have different IDs.": ["push-stable-id"],
-    "A write that acknowledges the message, with `txn.acknowledge` or `Quorate-Ack`, takes effect once per message.": ["push-effect-once"],
-  },
-  "subscriptions.md": {
-    "Each change of the source is added to the queue exactly once, in revision order, even if the cluster's leader changes.": [
-      "subscription-no-gap",
-    ],
-    "If changes are lost, one `reset` message takes their place.": ["subscription-no-gap"],
-    "Messages about the same key, dead letter, topic, service, configuration or election belong to one queue group and are delivered in order.":
-      ["subscription-groups", "push-group-order"],
-  },
-  "schedules.md": {
-    "A scheduled run adds one message, even if several members try to send it or a response is lost.": [
+    "A run of a schedule adds one message, even if several members try to send it or a response is lost.": [
       tested(SCHEDULE, "is sent once, at its time, however many members check"),
       tested(SCHEDULE, "is sent once, even if responses are lost"),
     ],
@@ -152,8 +136,6 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
       tested("test/client/queues/schedules.test.ts", "an interval keeps its times across a pause"),
     ],
     "Saving the same schedule again does not restart its interval.": ["schedule-keeps-interval"],
-  },
-  "topics.md": {
     "Every subscriber receives the events in the order in which they were stored.": ["topic-no-gap"],
     "A subscriber never skips an event without receiving a `reset`, except those that were deleted before it started at `0`, or lost in a restore or in a loss of data that it cannot notice.":
       ["topic-no-gap"],
@@ -167,6 +149,18 @@ export const PROMISES: Readonly<Record<string, Readonly<Record<string, Checkers>
     "Each call of `subscribe` or `read` is a reader.": [ofPage("queues/topics", "if two readers move a cursor")],
     "The acknowledgements of one reader may overlap and come in any order.": [ofPage("queues/topics", "acknowledgements may overlap")],
     "The highest one stays.": [ofPage("queues/topics", "acknowledgements may overlap")],
+  },
+  "push.md": {
+    "Every message is pushed until it is acknowledged or becomes a dead letter, even if the cluster's leader changes.": ["push-no-loss"],
+    "The messages of a group are pushed in order, one at a time.": ["push-group-order"],
+    "All attempts to push a message have the same `webhook-id`, and different messages have different IDs.": ["push-stable-id"],
+    "A write that acknowledges the message, with `txn.acknowledge` or `Quorate-Ack`, takes effect once per message.": ["push-effect-once"],
+    "Each change of the source is added to the queue exactly once, in revision order, even if the cluster's leader changes.": [
+      "subscription-no-gap",
+    ],
+    "If changes are lost, one `reset` message takes their place.": ["subscription-no-gap"],
+    "Messages about the same key, dead letter, topic, service, configuration or election belong to one queue group and are delivered in order.":
+      ["subscription-groups", "push-group-order"],
   },
   "services.md": {
     "An instance that stops sending heartbeats is removed when its TTL ends, or a little later.": [

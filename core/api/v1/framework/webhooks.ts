@@ -24,7 +24,7 @@ export const WEBHOOKS: Readonly<Record<string, object>> = {
         header("quorate-early-response", "`optional` if a long job need not send its status at once.", false),
         header("quorate-group", "Group of the message, percent-encoded.", false),
         header("quorate-scheduled-at", "For the run of a schedule: its time, in milliseconds since 1970.", false),
-        header("quorate-scheduled-signature", "Signature of that time.", false),
+        header("quorate-scheduled-signature", "Signs `<webhook-id>.scheduled.<time>` in the same way as `webhook-signature`.", false),
       ],
       requestBody: {
         description: "The message, unchanged. Its content type can differ.",
