@@ -28,12 +28,19 @@ interface Globals {
   readonly navigator?: { readonly userAgent?: string };
 }
 
-/** Derives the secret of a queue from the signing secret of its app. @throws QuorateError `badField` if that is unusable */
-export async function deriveSecret(given: unknown, queue: string): Promise<string> {
+/** `quorate app create --service` writes no signing secret without this grant. @param set the name of a set of jobs */
+export const adviceForServices = (set: string): string => `. A service of an app gets one only with the grant queues:${set}.*:manage`;
+
+/**
+ * Derives the secret of a queue from the signing secret of its app.
+ * @param set the name of the set of jobs, for the error
+ * @throws QuorateError `badField` if the signing secret is unusable
+ */
+export async function deriveSecret(given: unknown, queue: string, set = "jobs"): Promise<string> {
   const secret = typeof given === "string" ? given.trim() : "";
   if (secret.length < SECRET_CHARS_MIN) {
     const problem = secret === "" ? "is not set" : "is too short";
-    const advice = secret === "" ? adviceForTests() : "";
+    const advice = secret === "" ? adviceForServices(set) + adviceForTests() : "";
     throw errBadField("secret", `QUORATE_SIGNING_SECRET ${problem}: it needs at least ${SECRET_CHARS_MIN} random characters${advice}`);
   }
   const sign = platformHmac(utf8Encode(secret));
@@ -42,13 +49,15 @@ export async function deriveSecret(given: unknown, queue: string): Promise<strin
 
 export class JobsConnection {
   readonly #connect: (env: object | undefined) => FullClient;
+  readonly #name: string;
   #config: JobsConfig;
   #bindings: object | undefined;
   #processClient: FullClient | undefined;
   #brief: { readonly env: object | undefined; readonly client: FullClient } | undefined;
 
-  constructor(connect: (env: object | undefined) => FullClient, config: JobsConfig) {
+  constructor(connect: (env: object | undefined) => FullClient, name: string, config: JobsConfig) {
     this.#connect = connect;
+    this.#name = name;
     this.#config = config;
   }
 
@@ -102,7 +111,7 @@ export class JobsConnection {
    */
   async targetSecret(queue: string): Promise<string> {
     const env: { QUORATE_SIGNING_SECRET?: unknown } = this.#config.env ?? this.#bindings ?? (globalThis as Globals).process?.env ?? {};
-    return await deriveSecret(this.#config.secret ?? testEnv()?.target?.signingSecret ?? env.QUORATE_SIGNING_SECRET, queue);
+    return await deriveSecret(this.#config.secret ?? testEnv()?.target?.signingSecret ?? env.QUORATE_SIGNING_SECRET, queue, this.#name);
   }
 
   /** Resolves when `onError` has ended, because a function may be frozen after its response. Never rejects. */

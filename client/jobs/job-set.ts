@@ -63,7 +63,7 @@ export function createJobSet<Definitions extends Record<string, JobDefinition>>(
   refuseUnknown("defineJobs", given, ["name", ...CONFIG_OPTIONS]);
   const { name = "jobs", ...config } = given;
   const prefix = `${checkName(name)}.`;
-  const connection = new JobsConnection(connect, config);
+  const connection = new JobsConnection(connect, name, config);
   const byQueue = new Map(Object.entries(definitions).map(([key, definition]) => [prefix + checkName(key), definition]));
   const set: JobSet = {
     fetch: (request, env) => {

@@ -5,6 +5,7 @@ import type { TargetState } from "../recipes/push/target.ts";
 import { queueKey } from "../recipes/queues/queue-keys.ts";
 import { servicePrefix } from "../recipes/registry/services.ts";
 import { keysUnder, oneKey } from "../recipes/requests.ts";
+import { recipeGrant } from "../tokens/grant-text.ts";
 import type { LeaderServices } from "./services.ts";
 import { problemOfAuthor } from "./runner-context.ts";
 import { persistentFailure, readHealth } from "./push-health.ts";
@@ -61,6 +62,6 @@ export function problemOfRights(services: LeaderServices, target: TargetState): 
 }
 
 export function lackOfRights({ queue, settings: { service }, author: { by = "its author" } }: TargetState): string {
-  const needs = `the queue ${queue} and its secret${service === undefined ? "" : `, and the service ${service}`}`;
-  return `${by} no longer has the rights to run it, or never had: it needs ${needs}`;
+  const needs = [recipeGrant("queues", queue, "manage"), ...(service === undefined ? [] : [recipeGrant("services", service, "read")])];
+  return `${by} no longer has the rights to run it, or never had: it needs the grant ${needs.join(" and the grant ")}`;
 }

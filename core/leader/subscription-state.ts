@@ -2,6 +2,7 @@
 import {
   CHECKPOINT_KEY,
   type Checkpoint,
+  type Source,
   type Subscription,
   checkpointIn,
   cursorKey,
@@ -14,6 +15,7 @@ import { PRIORITY_DEFAULT, queueKey, visiblePrefix } from "../recipes/queues/que
 import { keysUnder, readOf } from "../recipes/requests.ts";
 import type { KeyRange } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
+import { recipeGrant, spellKey } from "../tokens/grant-text.ts";
 import { Scope } from "../tokens/scope.ts";
 import { readKey } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
@@ -28,6 +30,12 @@ export function readCheckpoint(store: StoreView): Checkpoint {
 /** The permissions that a subscription runs with. @throws QuorateError badField */
 export function needsOf({ source, queue }: Pick<Subscription, "source" | "queue">): { readonly read: KeyRange; readonly write: KeyRange } {
   return { read: rangeOfSource(source), write: keysUnder(queueKey(queue, visiblePrefix(PRIORITY_DEFAULT))) };
+}
+
+/** The grant that allows reading a source. */
+export function sourceGrant({ kind, name }: Source): string {
+  if (kind === "prefix") return `kv:${spellKey(name)}*:read`;
+  return recipeGrant(kind === "dead" ? "queues" : kind === "config" ? kind : `${kind}s`, name, "read");
 }
 
 /**
@@ -64,6 +72,7 @@ export function permissionProblem(services: LeaderServices, subscription: Subscr
   const permits = (need: "read" | "write", range: KeyRange): boolean =>
     (!auth.enabled || auth.permits(by, need, range)) && scope?.permits(need, range) !== false;
   const { read, write } = needsOf(subscription);
-  if (!permits("read", read)) return "its author may not read its source";
-  return permits("write", write) ? null : "its author may not write to its queue";
+  if (!permits("read", read)) return `its author may not read its source: it needs the grant ${sourceGrant(subscription.source)}`;
+  if (permits("write", write)) return null;
+  return `its author may not write to its queue: it needs the grant ${recipeGrant("queues", subscription.queue, "put")}`;
 }

@@ -7,6 +7,7 @@ import { type Bytes, EMPTY, ZERO, prefixEnd } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 import { errBadField } from "../errors.ts";
 import type { KeyRange } from "../store/command.ts";
+import { spellKey, spellName } from "./grant-text.ts";
 import { type Changes, KINDS, type Kind, type Need, TOKEN_VERBS } from "./verbs.ts";
 
 /** A parsed entry. */
@@ -72,10 +73,7 @@ export function parseNewEntry(text: string): Entry {
 
 /** The entry as one text for each verb. Different spellings of a name give the same texts. */
 export function textsOf({ kind, name, isWild, verbs, keys }: Entry): string[] {
-  const spelt =
-    keys === undefined
-      ? name.replace(/[^ -~]|[%*]/g, percentEncoded)
-      : decodeURIComponent(name).replace(/[%*/]|[^ -\uffff]/g, percentEncoded);
+  const spelt = keys === undefined ? spellKey(name) : spellName(decodeURIComponent(name));
   return verbs.map((verb) => `${kind}:${spelt}${isWild ? "*" : ""}:${verb}`);
 }
 
@@ -190,8 +188,6 @@ export function commonOf({ key, end }: KeyRange): Common {
 
 const only = (key: string): KeyRange => ({ key: key as Bytes, end: EMPTY });
 const under = (prefix: string): KeyRange => ({ key: (prefix || ZERO) as Bytes, end: prefixEnd(prefix as Bytes) });
-
-const percentEncoded = (char: string): string => `%${char.charCodeAt(0).toString(16).toUpperCase().padStart(2, "0")}`;
 
 function percentDecoded(entry: string, text: string): Bytes {
   if (/%(?![0-9a-f]{2})/i.test(text)) throw errBadEntry(entry, "a percent sign must be followed by two hexadecimal digits");

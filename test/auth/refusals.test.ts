@@ -60,7 +60,7 @@ test("a failed login is audited once, with the beginning of the name and without
 
 test("a schedule is refused if its user or token may not put to its queue, and the former one stays", async () => {
   const declare = (login: string, queue: string) => ask(login, "PUT /v1/schedules/shop-x", { every: "1h", queue });
-  const refused = { status: 403, code: "permission_denied", detail: expect.stringContaining('queue "mails"') };
+  const refused = { status: 403, code: "permission_denied", detail: expect.stringContaining("the grant queues:mails:put") };
   expect(await declare("app:pw", "shop-orders")).toMatchObject({ status: 200 });
   expect(await declare("app:pw", "mails")).toMatchObject(refused);
   const { token } = await ask("root:pw", "POST /v1/tokens", { allow: ["schedules:*:manage", "queues:mails:take"], ttl: "1h" });

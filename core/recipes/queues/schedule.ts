@@ -10,6 +10,7 @@ import { utf8Encode } from "../../bytes/utf8.ts";
 import { type ErrorCode, type QuorateError, errAbsent, errBadField, isQuorateError, isReason } from "../../errors.ts";
 import { NOT_WELL_FORMED, isWellFormed } from "../../values/text.ts";
 import type { Compare, KeyValue, Operation } from "../../store/command.ts";
+import { recipeGrant } from "../../tokens/grant-text.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { unchangedOps } from "../declare.ts";
 import { deduplicate } from "../dedup.ts";
@@ -397,9 +398,8 @@ async function fireOrStop(context: RecipeContext, schedule: ScheduleState, nextT
   } catch (error) {
     if (!isQuorateError(error) || !STOPPING.has(error.code)) throw error;
     const isRight = error.code === "permissionDenied" && schedule.by !== undefined;
-    const problem = isRight
-      ? `${schedule.by} no longer has the rights to run it, or never had: it needs the queue ${schedule.queue}`
-      : error.message;
+    const needs = `the grant ${recipeGrant("schedules", schedule.name, "manage")} and the grant ${recipeGrant("queues", schedule.queue, "put")}`;
+    const problem = isRight ? `${schedule.by} no longer has the rights to run it, or never had: it needs ${needs}` : error.message;
     if (!(await update(context, { ...schedule, problem }, options))) return context.host.clockMs(); // it was changed meanwhile, perhaps to one that can run
     options.onRefused?.(schedule, error);
     return null;

@@ -6,6 +6,8 @@
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { QuorateError, errPermissionDenied, isReason } from "../../../errors.ts";
+import { sourceGrant } from "../../../leader/subscription-state.ts";
+import { type Source, rangeOfSource } from "../../../recipes/push/subscription.ts";
 import { keysUnder, oneKey } from "../../../recipes/requests.ts";
 import { touchTxn } from "../../../store/auth/touched-keys.ts";
 import type { KeyRange, TxnRequest } from "../../../store/command.ts";
@@ -23,6 +25,7 @@ type Requirement = readonly [need: Need, range: KeyRange, grant?: Entry];
 
 /** The verbs of routes. All others need the last verb of their kind, which is `manage` or the only one that writes. */
 const ROUTE_VERBS: readonly (readonly [route: RegExp, verb: string])[] = [
+  [/^GET queues\/target\/(secret|check)$/, "manage"],
   [/^GET /, "read"],
   [/^POST queues(\/batch)?$/, "put"],
   [/^POST (queues\/(take|ack|nack|extend)$|limits)/, "take"],
@@ -79,7 +82,26 @@ function routeRequirements({ method, path }: Operation, { params, query, body }:
   if (KINDS[kind] === undefined) return [];
   const route = `${method} ${[kind, ...rest].join("/")}`;
   const verb = ROUTE_VERBS.find(([pattern]) => pattern.test(route))?.[1] ?? lastVerbOf(kind);
-  return verbRequirements(kind, name, verb);
+  const isDeclaration = /^PUT (schedules|subscriptions|queues\/target)$/.test(route);
+  return [...verbRequirements(kind, name, verb), ...(isDeclaration ? declarationRequirements(kind, name, body as Declaration) : [])];
+}
+
+/** The body of a request that declares a schedule, a subscription or a push target. */
+interface Declaration {
+  readonly queue?: string;
+  readonly source?: Source;
+  readonly target?: { readonly service?: string };
+  readonly service?: string;
+}
+
+/** A declaration also needs the permissions that it will run with. */
+function declarationRequirements(kind: string, name: string, body: Declaration): Requirement[] {
+  const { queue = name, source } = body;
+  const target = kind === "queues" ? body : body.target;
+  const found = verbRequirements("queues", queue, target === undefined ? "put" : "manage");
+  if (target?.service !== undefined) found.push(...verbRequirements("services", target.service, "read"));
+  if (source !== undefined) found.push(["read", rangeOfSource(source), parseEntry(sourceGrant(source))]);
+  return found;
 }
 
 const lastVerbOf = (kind: string): string => Object.keys(KINDS[kind]!.verbs).at(-1)!;

@@ -1,5 +1,6 @@
 /** `quorate app sync`: declares the jobs of a running app. */
 import type { Command } from "commander";
+import { adviceForServices } from "../../../../client/jobs/connection.ts";
 import { utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { checkHeader } from "../../../../core/recipes/push/target-access.ts";
 import { printError } from "../../../visible-text.ts";
@@ -58,5 +59,5 @@ function readSecret(file: string | undefined): string {
   const secret = (file === undefined ? process.env : readEnvFile(file))["QUORATE_SIGNING_SECRET"];
   if (secret) return secret;
   const where = file === undefined ? ": set it, or name the app's file of variables with --from" : ` in ${file}`;
-  throw new CommandError(`QUORATE_SIGNING_SECRET is not set${where}`, EXIT.usage);
+  throw new CommandError(`QUORATE_SIGNING_SECRET is not set${where}${adviceForServices("jobs")}`, EXIT.usage);
 }

@@ -1,7 +1,7 @@
 /** Operations for schedules: see core/recipes/queues/schedule.ts. */
 import * as z from "zod";
 import { EMPTY } from "../../../../bytes/bytes.ts";
-import { QuorateError, errBadField, errAbsent, isQuorateError } from "../../../../errors.ts";
+import { errBadField, errAbsent, errPermissionDenied, isQuorateError } from "../../../../errors.ts";
 import {
   type ManualRun,
   type Schedule,
@@ -152,9 +152,7 @@ async function checkQueueAccess(author: string, { scope }: Caller, queue: string
   const mayPut = (): boolean => member.store.auth.permits(author, "append", messages) && scope?.permits("append", messages) !== false;
   if (mayPut()) return;
   await member.readBarrier(); // the role may just have been granted
-  if (mayPut()) return;
-  const detail = `permission denied: the author of a schedule must be allowed to put messages to its queue ${JSON.stringify(queue)}`;
-  throw new QuorateError("permissionDenied", "permissionDenied", detail);
+  if (!mayPut()) throw errPermissionDenied();
 }
 
 /** Otherwise the first run is left to the leader, which stops a schedule that cannot run, and says why. */
