@@ -4,7 +4,7 @@ import { PAGES } from "./docs/pages.ts";
 import { readProjectFiles } from "./helpers/project-files.ts";
 
 /** A page, optionally followed by an anchor or a quoted heading. Paths inside the URLs of other projects do not match. */
-const REFERENCE = /(?<!https?:\/\/\S*)\b(docs\/[a-z\d/-]+(?:README)?\.md)(?:#([\w-]+)|(?:, "| says under “)([A-Z][^"”]*)["”])?/g;
+const REFERENCE = /(?<!https?:\/\/\S*|test\/)\b(docs\/[a-z\d/-]+(?:README)?\.md)(?:#([\w-]+)|(?:, "| says under “)([A-Z][^"”]*)["”])?/g;
 
 const anchorOf = (heading: string): string =>
   heading

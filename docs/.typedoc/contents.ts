@@ -52,7 +52,7 @@ export const CONTENTS: readonly PageContents[] = [
   {
     name: "client",
     title: "Connections and errors",
-    guides: ["guides/javascript-client", "guides/access-control", "operations/scaling"],
+    guides: ["guides/javascript-client", "guides/access-control", "operations/durable-objects"],
     sections: [
       {
         title: "Connecting",

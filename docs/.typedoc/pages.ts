@@ -35,7 +35,7 @@ function index({ items, placed }: Layout): string {
     return `- [${section.title}](${addressOf(section)})${names === "" ? "" : `: ${names}`}`;
   };
   return pageOf("SDK reference", [
-    "This reference lists every export of the TypeScript SDK. For an introduction, read [the client guide](../guides/javascript-client.md) and [the recipes](../recipes/README.md).",
+    "This reference lists every export of the TypeScript SDK. For an introduction, read [the client guide](../guides/javascript-client.md) and [the recipes](../getting-started/concepts.md#choose-a-recipe).",
     "## How to read an entry",
     [
       "- `q` is the client that `fromEnv()` or `connect()` of `quorate-client` returns.",

@@ -26,7 +26,7 @@ While authentication is on, each call needs one of these access levels. While it
 - **permissions for the keys**: a role or a scoped token for all keys that the call reads and writes. Recipes store theirs under \`/quorate/KIND/NAME\`, and can also be [granted by name](../guides/access-control.md#grants).
 - **\`root\`**: the role \`root\`, and no scoped token.
 
-The [HTTP API reference](v1.md) gives the level of each v1 operation, and this page covers the other APIs. The [console](../operations/console.md) makes the same calls as any other client.
+The [HTTP API reference](v1.md) gives the level of each v1 operation, and this page covers the other APIs. The [console](../operations/monitoring.md#the-console) makes the same calls as any other client.
 
 ## Leases
 

@@ -40,7 +40,7 @@ const HEAD = `# HTTP API
 
 <!-- Made from the operations in core/api/v1 by \`npm run docs:generate\`; a test compares them. -->
 
-This page lists every operation of v1, Quorate's own HTTP API. To get started, read the [HTTP guide](../guides/http.md) and the examples in the [recipes](../recipes/README.md). \`GET /v1/openapi.json\` describes the request and response bodies in full, and you can generate a client from it.
+This page lists every operation of v1, Quorate's own HTTP API. To get started, read the [HTTP guide](../guides/http.md). \`GET /v1/openapi.json\` describes the request and response bodies in full, and you can generate a client from it.
 
 Each operation has up to three labels, followed by its own parameters:
 
