@@ -7,7 +7,7 @@ import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
 import { withUnit } from "../../../../core/recipes/durations.ts";
 import { durationOf, newCommand, onCluster } from "../../client-command.ts";
-import { listNamespaces, namespaceSettings } from "../../../connection/namespaces.ts";
+import { listNamespaces, namespaceIn, namespaceSettings } from "../../../connection/namespaces.ts";
 import { Cluster } from "../../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { printError } from "../../../visible-text.ts";
@@ -85,11 +85,19 @@ those that refuse it. With the endpoint of a namespace, it covers only that one.
       if (token === undefined) await revokeEverywhere(cluster, (store) => store.v1("POST", "/v1/tokens/void"));
       else if (isScopedToken(token)) await revokeAtIssuer(cluster, token);
       else await revokeEverywhere(cluster, (store) => store.v1("POST", REVOKE, { id: token }));
-      if (token === undefined || !lacksCheckDigits(token)) return print.write(all ? "All tokens revoked\n" : "Token revoked\n");
-      print.write("ID revoked\n");
-      printError("Note: IDs from before 0.11 have no check digits, so it is unknown whether a token has this one. Compare it again.");
+      if (token === undefined || isScopedToken(token)) return print.write(all ? "All tokens revoked\n" : "Token revoked\n");
+      print.write(`${describeRevokedId(cluster, token)}\n`);
+      if (lacksCheckDigits(token))
+        printError("Note: IDs from before 0.11 have no check digits, so it is unknown whether a token has this one. Compare it again.");
     },
   );
+}
+
+/** An ID does not say which store has issued its token, and no store keeps a list of its tokens. */
+function describeRevokedId({ settings }: Cluster, id: string): string {
+  const namespace = namespaceIn(settings.endpoints[0]!);
+  if (namespace === undefined) return lacksCheckDigits(id) ? "ID revoked" : "Token revoked";
+  return `ID revoked only in the namespace ${namespace}. If the token may be from elsewhere, repeat this at the default store.`;
 }
 
 const REVOKE = "/v1/tokens/revoke";
