@@ -51,8 +51,8 @@ export const namesOf = (namespaces: readonly ListedNamespace[]): string => names
 
 /** The flag that selects a store, for messages. */
 export function endpointsFlag({ settings }: Cluster, name: string): string {
-  const [first = ""] = settings.endpoints;
-  return `--endpoints ${first.startsWith("unix") ? `URL/ns/${name}` : namespaceEndpoint(settings, first, name)}`;
+  const urls = settings.endpoints.map((one) => (one.startsWith("unix") ? `URL/ns/${name}` : namespaceEndpoint(settings, one, name)));
+  return `--endpoints ${urls.join(",")}`;
 }
 
 /** Stops a command that would copy only a part of the cluster. @param otherwise further advice @throws CommandError */

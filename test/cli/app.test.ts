@@ -117,7 +117,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     const { stderr } = await admin(`app create blog --out ${file}`);
     const second = parseEnv(readFileSync(file, "utf8"));
     expect(second["QUORATE_TOKEN"]).not.toBe(first["QUORATE_TOKEN"]);
-    expect(stderr).toContain("Deploy the new one");
+    expect(stderr).toContain("token was rotated or revoked. Deploy the new one");
     expect(await statuses(first, second)).toEqual([200, 200]);
     expect(await create()).toEqual(second);
   });
@@ -131,7 +131,7 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     await app(`${create} --ttl 29d`);
     expect(saved()).toEqual(first);
     expect((await admin("doctor", "/ns/renewed")).stdout).toMatch(/^warning app.*expires at .*Run quorate app create /m);
-    expect((await admin(`app ${create}`)).stderr).toContain("Deploy the new one");
+    expect((await admin(`app ${create}`)).stderr).toContain("token has ended or ends within 30 days. Deploy the new one");
     expect(saved()["QUORATE_TOKEN"]).not.toBe(first["QUORATE_TOKEN"]);
     expect(await statuses(first, saved())).toEqual([200, 200]);
   });

@@ -11,7 +11,7 @@ import { readSettings } from "../../config/config.ts";
 import { createLogger } from "../../observability/logger.ts";
 import { type RunningServer, type ServerOptions, startServer } from "../../server.ts";
 import { secureNamespace, signingSecret } from "../commands/auth/app-setup.ts";
-import { WHOLE_APP, isCurrent, issueToken } from "../commands/auth/app-token.ts";
+import { WHOLE_APP, issueToken, problemOfToken } from "../commands/auth/app-token.ts";
 import { formatVariables } from "../commands/auth/env-file.ts";
 import { pathOf } from "../commands/cluster/namespace.ts";
 import { readClientSettings } from "../../connection/client-settings.ts";
@@ -117,6 +117,7 @@ async function createApp({ urls, failed, drain }: RunningServer, password: strin
 async function appToken(namespace: Cluster): Promise<string> {
   const saved = parseEnv(readIfExists(DEV_ENV_FILE))["QUORATE_TOKEN"] ?? "";
   const isKept =
-    (await isCurrent(namespace, WHOLE_APP, saved, Infinity)) && Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
+    (await problemOfToken(namespace, WHOLE_APP, saved, Infinity)) === undefined &&
+    Date.now() / 1_000 - readToken(saved).root.iat < TOKEN_KEPT_SECONDS;
   return isKept ? saved : issueToken(namespace, WHOLE_APP, { ttl: "365d" });
 }

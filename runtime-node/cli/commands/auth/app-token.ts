@@ -35,15 +35,24 @@ export function userOfToken(token: string): string | undefined {
   }
 }
 
-/** Whether a token is a valid one of this holder, and is not about to end. @param ttlMs how long a new one would last */
-export async function isCurrent(namespace: Cluster, { user, allow }: TokenHolder, token: string, ttlMs: number): Promise<boolean> {
-  if (userOfToken(token) !== user) return false;
+/**
+ * Why a token must be replaced, as the end of a sentence about it; undefined if it is a valid one of this holder, and is not about to end.
+ * @param ttlMs how long a new one would last
+ */
+export async function problemOfToken(
+  namespace: Cluster,
+  { user, allow }: TokenHolder,
+  token: string,
+  ttlMs: number,
+): Promise<string | undefined> {
+  if (userOfToken(token) !== user) return `was not one of ${user}`;
   const { root } = readToken(token);
-  const needsRenewal = (root.exp ?? Infinity) * 1_000 - Date.now() < TOKEN_WARNING_MS && ttlMs > TOKEN_WARNING_MS;
   // Checked before the token is tried, because the store would report that an ended token is still being sent.
-  if (needsRenewal || parseGeneration(root.jti) !== (await generationsOf(namespace, user)).current) return false;
-  const hasOtherGrants = user !== APP_USER && !isDeepStrictEqual(new Set(root.allow), new Set(allow));
-  return !hasOtherGrants && (await isValid(namespace, token));
+  const needsRenewal = (root.exp ?? Infinity) * 1_000 - Date.now() < TOKEN_WARNING_MS && ttlMs > TOKEN_WARNING_MS;
+  if (needsRenewal) return `has ended or ends within ${TOKEN_WARNING_MS / 86_400_000} days`;
+  if (parseGeneration(root.jti) !== (await generationsOf(namespace, user)).current) return "was rotated or revoked";
+  if (user !== APP_USER && !isDeepStrictEqual(new Set(root.allow), new Set(allow))) return "had other grants";
+  return (await isValid(namespace, token)) ? undefined : "was no longer valid";
 }
 
 async function isValid({ settings }: Cluster, token: string): Promise<boolean> {

@@ -18,7 +18,7 @@ import { checkRequirements } from "./app-requirements.ts";
 import { checkServiceFlags, createAdvice, grantService, grantsOf, mayServeJobs, serviceSecret } from "./app-service.ts";
 import { checkIsApp, secureNamespace, signingSecret } from "./app-setup.ts";
 import { syncCommand } from "./app-sync.ts";
-import { type TokenHolder, WHOLE_APP, isCurrent, issueToken, userOfToken } from "./app-token.ts";
+import { type TokenHolder, WHOLE_APP, issueToken, problemOfToken, userOfToken } from "./app-token.ts";
 import { formatVariables, prepareEnvFile, updateEnvFile } from "./env-file.ts";
 
 const SECRET_VARIABLE = "QUORATE_SIGNING_SECRET";
@@ -102,8 +102,8 @@ interface Credentials {
   readonly variables: { readonly QUORATE_URL: string; readonly QUORATE_TOKEN: string };
   /** Whether the holder may serve jobs. The variables then include its signing secret. */
   readonly servesJobs: boolean;
-  /** Whether the saved token was meant to be kept, but is no longer fit for use. */
-  readonly replacesSavedToken: boolean;
+  /** Why the saved token was replaced, although it was meant to be kept. */
+  readonly problem: string | undefined;
 }
 
 /** Issues a token, unless the saved one can be kept. @param saved the variables in the file of `--out` */
@@ -127,26 +127,27 @@ async function issueCredentials(
   const url = namespace.settings.endpoints.join(",");
   const mayKeepToken = overlap === undefined && saved["QUORATE_URL"] === url;
   const savedToken = mayKeepToken ? saved["QUORATE_TOKEN"] : undefined;
-  const keepsToken = savedToken !== undefined && (await isCurrent(namespace, holder, savedToken, durationMs("--ttl", flags.ttl)));
+  const problem =
+    savedToken === undefined ? undefined : await problemOfToken(namespace, holder, savedToken, durationMs("--ttl", flags.ttl));
+  const keepsToken = savedToken !== undefined && problem === undefined;
   // After a revocation, an overlap would be reported as a time in which the earlier tokens still work.
   const token = keepsToken ? savedToken : await issueToken(namespace, holder, revoke ? { ...flags, overlap: "0s" } : flags);
 
   const servesJobs = mayServeJobs(holder.allow);
   const variables = { QUORATE_URL: url, QUORATE_TOKEN: token, ...(servesJobs && { [SECRET_VARIABLE]: secret }) };
-  return { variables, servesJobs, replacesSavedToken: savedToken !== undefined && savedToken !== token };
+  return { variables, servesJobs, problem };
 }
 
 function saveCredentials(
   print: Run["print"],
-  { variables, servesJobs, replacesSavedToken }: Credentials,
+  { variables, servesJobs, problem }: Credentials,
   target: { readonly name: string; readonly service: string | undefined; readonly file: string },
 ): void {
   const { name, service, file } = target;
   updateEnvFile(file, variables, servesJobs ? [] : [SECRET_VARIABLE]);
   const whose = service === undefined ? name : `the service ${service} of ${name}`;
   print.show({ simple: () => utf8Encode(`Wrote the credentials of ${whose} to ${file}\n`), json: () => target });
-  if (replacesSavedToken)
-    printError("Note: the file's token was invalid, about to expire, had been rotated or had other grants. Deploy the new one.");
+  if (problem !== undefined) printError(`Note: the file's token ${problem}. Deploy the new one.`);
 }
 
 /** Returns the status of the app's namespace. A new one is reported, because its name may be mistyped. */
