@@ -85,6 +85,15 @@ test("a new cluster cannot be downgraded, so it neither waits nor logs an upgrad
   expect([store.rules, logs]).toEqual([LATEST_STATE_VERSION, []]);
 });
 
+test("a member that joins a new cluster logs no upgrade when it catches up", () => {
+  for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
+  members[4] = { meta: {}, active: true, boot: 1 };
+  run(1_000, false);
+  store.rules = LATEST_STATE_VERSION;
+  run(1_000, false);
+  expect(logs).toEqual([]);
+});
+
 test("the end of the hold is known from the upgrade of the last member until the upgrade is complete", () => {
   const upgraded = members[2]!.meta;
   members[2]!.meta = { boot: 1 };

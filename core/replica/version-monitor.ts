@@ -125,7 +125,8 @@ export class VersionMonitor {
     const before = this.#activeVersion;
     this.#activeVersion = store.rules;
     if (before === null || before === store.rules) return;
-    if (consensus.members().every(({ meta }) => meta.rulesSince === ALWAYS)) return; // a new cluster
+    // In a new cluster, no member has run an earlier release, and one that joins has published nothing yet.
+    if (consensus.members().every(({ meta }) => (meta.rulesSince ?? ALWAYS) === ALWAYS)) return;
     onNotice("info", "the upgrade is complete: members can no longer return to the earlier release", { rules: store.rules });
   }
 }
