@@ -156,3 +156,7 @@ describe("a scope", () => {
     }
   });
 });
+
+test("a missing token is refused like any other text", async () => {
+  await expect(attenuate(undefined as never, { exp: 1500 })).rejects.toThrow("must be a scoped token");
+});

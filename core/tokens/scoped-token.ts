@@ -146,7 +146,7 @@ function checkRestriction(restriction: Restriction): void {
 }
 
 function split(token: string): { blocks: string[]; signature: Bytes } {
-  const parts = token.split(".");
+  const parts = typeof token === "string" ? token.split(".") : []; // it often comes from a variable that is not set
   const signature = decodeBase64Url(parts.at(-1) ?? "");
   if (parts[0] !== MARK || parts.length < 3 || signature?.length !== 32) throw errBadField("token", "token: must be a scoped token");
   return { blocks: parts.slice(1, -1), signature };
