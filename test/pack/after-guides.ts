@@ -71,7 +71,7 @@ run_worker_first = ["/store/*", "/jobs", "/signup"]`;
     save("public/index.html", "<h1>my shop</h1>"),
     step(`cat >> wrangler.toml <<'END_OF_FILE'\n${assets}\nEND_OF_FILE`),
     ...check("npx wrangler dev --env preview"),
-    step('stop_server "$WORKER_PORT"\nnpm install vite @cloudflare/vite-plugin\nmv public/index.html .'),
+    step('stop_server "$WORKER_PORT"\nnpm install vite @cloudflare/vite-plugin@1\nmv public/index.html .'),
     save(
       "vite.config.mjs",
       'import { cloudflare } from "@cloudflare/vite-plugin";\nexport default { plugins: [cloudflare({ inspectorPort: false })] };',
