@@ -27,6 +27,8 @@ test("a foreign host name reads nothing, and a namespace has authentication only
     const [reply] = (await once(get(`${url}/v1/kv/?prefix`, { headers: { host } }), "response")) as [IncomingMessage];
     return reply.resume().statusCode;
   };
+  // Its first read can succeed before the member has noticed that it has caught up. Until then, it refuses with 503.
+  await expect.poll(() => statusAs("other.example")).not.toBe(503);
   expect([await statusAs("localhost"), await statusAs("other.example")]).toEqual([200, 403]);
 
   const call = async (base: string, path: string, body = {}, token?: string): Promise<{ message?: string; token?: string }> => {
