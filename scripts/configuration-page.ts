@@ -30,7 +30,7 @@ client-transport-security: { cert-file: /etc/quorate/server.pem, key-file: /etc/
 \`\`\`
 
 - etcd ignores all flags and variables if it has a file, but Quorate does not. The file in \`ETCD_CONFIG_FILE\` overrides the other \`ETCD_\` variables, and each conflict is logged. The start is refused if an \`ETCD_\` variable would lift a file's demand for certificates, or if one of the two names an empty directory in place of the other's data. With \`ETCD_CONFIG_FILE\`, that also holds for flags and the default directory, and the mode and retention of compaction must come from one place.
-- Unlike in etcd, an unknown name is refused, because it may be a misspelled rule for access. So is an unknown variable that begins with \`QUORATE_\` or \`ETCD_\`, except for those of clients and those that Kubernetes sets for a Service.
+- Unlike in etcd, an unknown name is refused, because it may be a misspelled rule for access. So is an unknown \`QUORATE_\` variable, except for those of clients and Kubernetes Services, and an \`ETCD_\` variable that resembles a setting.
 - \`quorate serve --print-config\` prints the settings as such a file.
 - SIGHUP reloads the file and the certificates. A new \`log-level\` applies at once, other settings after a restart. An invalid file changes nothing, and an empty one is invalid.
 `;

@@ -51,6 +51,8 @@ export interface SettingInputs {
   readonly flags: Readonly<Record<string, unknown>>;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly file?: FileSettings | undefined;
+  /** A line for each variable that is ignored. */
+  readonly warnings?: readonly string[];
 }
 
 /** Settings, and how they came about. */
@@ -117,7 +119,7 @@ const upperName = (name: string): string => name.toUpperCase().replaceAll("-", "
 export function resolveSettings<Name extends SettingName>(inputs: SettingInputs, names: readonly Name[]): ResolvedSettings<Name> {
   const given: Record<string, unknown> = {};
   const sources = new Map<SettingName, string>();
-  const warnings = [...(inputs.file?.warnings ?? [])];
+  const warnings = [...(inputs.warnings ?? []), ...(inputs.file?.warnings ?? [])];
   for (const name of names) {
     const chosen = choose(name, inputs, (warning) => warnings.push(warning));
     if (chosen === undefined) continue;

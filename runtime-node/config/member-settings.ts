@@ -7,7 +7,7 @@ import { checkEtcdFile, checkOwnFile, directoryOf } from "./file-conflicts.ts";
 import { refuseIgnoredSettings } from "./ignored-settings.ts";
 import { withoutQuotes } from "./quotes.ts";
 import { SETTING_NAMES } from "./settings.ts";
-import { refuseUnknownVariables } from "./unknown-variables.ts";
+import { checkUnknownVariables } from "./unknown-variables.ts";
 
 const ETCD_FILE_VARIABLE = "ETCD_CONFIG_FILE";
 
@@ -32,7 +32,7 @@ export function inputsOf(
   readFile: typeof readConfigFile | undefined,
   environment: SettingInputs["environment"] = process.env,
 ): SettingInputs {
-  refuseUnknownVariables(environment);
+  const warnings = checkUnknownVariables(environment);
   const flags: Record<string, unknown> = {};
   for (const name of [...SETTING_NAMES, ...ETCD_ONLY_FLAGS]) {
     const attribute = new Option(`--${name}`).attributeName();
@@ -41,7 +41,7 @@ export function inputsOf(
   const own = ownFileOf(command, environment);
   const ofEtcd = readVariable(environment, ETCD_FILE_VARIABLE)?.value.trim();
   if (own === undefined && ofEtcd !== undefined) {
-    const inputs = { flags, environment, file: { ...readFile!(ofEtcd, ETCD_FILE_VARIABLE), overridesEtcdVariables: true } };
+    const inputs = { flags, environment, warnings, file: { ...readFile!(ofEtcd, ETCD_FILE_VARIABLE), overridesEtcdVariables: true } };
     checkEtcdFile(inputs);
     return inputs;
   }
@@ -49,7 +49,7 @@ export function inputsOf(
   const file = own === undefined ? undefined : readFile!(own);
   const overridden =
     ofEtcd === undefined || ofEtcd === own ? [] : [`${own} is read instead of ${ofEtcd}, the file in ${ETCD_FILE_VARIABLE}`];
-  return { flags, environment, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
+  return { flags, environment, warnings, file: file && { ...file, warnings: [...overridden, ...(file.warnings ?? [])] } };
 }
 
 /** Like `inputsOf`, for the start of a member. Other commands may use an empty directory beside its data, for example to restore. */

@@ -14,9 +14,19 @@ test.each([
 });
 
 test("all unknown variables are reported at once, without their values", () => {
-  expect(() => serveSettings([], { ETCD_ONE: "secret", QUORATE_TWO: "secret" })).toThrow(
-    /^ETCD_ONE is not a setting: unset it\nQUORATE_TWO is not a setting: unset it$/,
+  expect(() => serveSettings([], { QUORATE_ONE: "secret", QUORATE_TWO: "secret" })).toThrow(
+    /^QUORATE_ONE is not a setting: unset it\nQUORATE_TWO is not a setting: unset it$/,
   );
+});
+
+test.each([
+  ["apps that use etcd", "ETCD_ENDPOINTS ETCD_HOST ETCD_PORT ETCD_URL ETCD_USERNAME ETCD_PASSWORD ETCD_PREFIX"],
+  ["a Docker link", "ETCD_ENV_SSL_CERT_FILE ETCD_PORT_2379_TCP_START"],
+  ["Bitnami's chart", "ETCD_ON_K8S ETCD_START_FROM_SNAPSHOT ETCD_CLUSTER_DOMAIN"],
+])("the variables of %s only get a warning", (_, list) => {
+  const names = list.split(" ");
+  const { warnings } = serveSettings([], Object.fromEntries(names.map((name) => [name, "secret"])));
+  expect(warnings).toEqual(names.map((name) => `${name} is not a setting and is ignored`));
 });
 
 test.each(["QUORATE", "ETCD", "ETCD_CLIENT", "QUORATE_MEMBERS"])("the variables of Kubernetes for the Service %s are tolerated", (name) => {
@@ -35,6 +45,6 @@ test.each(["QUORATE", "ETCD", "ETCD_CLIENT", "QUORATE_MEMBERS"])("the variables 
 
 test("the variables of apps, commands and etcd's tools are tolerated, and so are empty ones", () => {
   const names = "QUORATE_URL QUORATE_TOKEN QUORATE_SIGNING_SECRET QUORATE_FENCE ETCD_LOCK_KEY ETCDCTL_API ETCD_VERSION QUORATE_TEST_SEED";
-  const variables = Object.fromEntries(names.split(" ").map((name) => [name, "1"]));
+  const variables = Object.fromEntries([...names.split(" "), "QUORATE_VERSION"].map((name) => [name, "1"]));
   expect(serveSettings([], { ...variables, ETCD_UNKNOWN: "" })).toEqual(serveSettings([]));
 });

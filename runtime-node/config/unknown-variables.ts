@@ -12,8 +12,8 @@ const OF_OTHERS = [
   /^QUORATE_(?:SIGNING_SECRET|DEST_TOKEN)$/,
   // What `quorate lock`, `elect`, `queue` and `watch` tell the program that they run, and their supervisor on Windows
   /^QUORATE_(?:FENCE|MESSAGE_ID|DELIVERIES|RUNTIME|SCRIPT|SUPERVISOR)$|^ETCD_(?:LOCK|WATCH)_(?:KEY|REV|VALUE|REVISION|EVENT_TYPE)$/,
-  // Tests and benchmarks
-  /^QUORATE_(?:TEST|BENCH)_/,
+  // Tests, benchmarks, and the usual name for the release in a Dockerfile or CI job
+  /^QUORATE_(?:TEST_|BENCH_|VERSION$)/,
   // etcd's images, installation script and Go client
   /^ETCD_(?:VER|VERSION|UNSUPPORTED_ARCH|CLIENT_DEBUG)$/,
   // Kubernetes, for each Service: https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables
@@ -46,8 +46,20 @@ function closestVariable(name: string): string | undefined {
   return meant === undefined ? undefined : prefix + meant;
 }
 
-/** @throws ConfigError with a line for each of `unknownVariables`. It has no values, which may be passwords */
-export function refuseUnknownVariables(environment: Environment): void {
-  const lines = unknownVariables(environment).map((name) => `${name} is not a setting${didYouMean(closestVariable(name)) || ": unset it"}`);
-  if (lines.length > 0) throw new ConfigError(lines.join("\n"));
+/**
+ * Checks `unknownVariables`. Apps, charts and Docker links use etcd's prefix too, so with that only a name close to a setting is refused.
+ * Messages have no values, which may be passwords.
+ * @returns a warning for each of the others
+ * @throws ConfigError with a line for each refused variable
+ */
+export function checkUnknownVariables(environment: Environment): string[] {
+  const problems: string[] = [];
+  const warnings: string[] = [];
+  for (const name of unknownVariables(environment)) {
+    const meant = closestVariable(name);
+    if (meant === undefined && prefixOf(name) === "ETCD_") warnings.push(`${name} is not a setting and is ignored`);
+    else problems.push(`${name} is not a setting${didYouMean(meant) || ": unset it"}`);
+  }
+  if (problems.length > 0) throw new ConfigError(problems.join("\n"));
+  return warnings;
 }
