@@ -31,6 +31,11 @@ describe("clients", () => {
     expect(refusalOf(modeWith(), from)).toMatch(/ETCD_ROOT_PASSWORD.*ALLOW_NONE_AUTHENTICATION=yes/);
   });
 
+  test("the advice also works for an embedded server, and keeps the local names", () => {
+    expect(refusalOf(modeWith(), FAR)).toContain("rootPassword");
+    expect(refusalOf(modeWith(), NEAR, { host: "store.example" })).toMatch(/--host-whitelist.*127\.0\.0\.1/);
+  });
+
   test("probes are served, but not metrics", () => {
     for (const path of ["/health", "/livez", "/readyz/linearizable_read", "/version"])
       expect(refusalOf(modeWith(), FAR, { path, host: "probe.example" })).toBeUndefined();

@@ -20,14 +20,14 @@ export const CONSENT = "ALLOW_NONE_AUTHENTICATION";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-const SET_PASSWORD = "restart it with ETCD_ROOT_PASSWORD set to a password for the user root";
+const SET_PASSWORD = "restart it with ETCD_ROOT_PASSWORD (in startServer, rootPassword) set to a password for the user root";
 const ONLY_OWN_MACHINE =
   "authentication is off, so this member serves only its own machine, over loopback: " +
   `${SET_PASSWORD}, or with ${CONSENT}=yes to let everyone who reaches it read and write`;
 const HAS_PROTECTED_NAMESPACE = `a namespace has authentication but the default store has none, so this member serves only its own machine: ${SET_PASSWORD}`;
 const FOREIGN_HOST =
   "authentication is off, so this member accepts only local host names, against DNS rebinding by web pages: " +
-  `${SET_PASSWORD}, or add the name to --host-whitelist`;
+  `${SET_PASSWORD}, or list all its names in --host-whitelist, including 127.0.0.1 and localhost`;
 const PEER_REMEDY =
   "use https with --peer-cert-file, --peer-key-file and --peer-trusted-ca-file, " +
   `or set ${CONSENT}=yes if only members can reach the peer port`;
