@@ -39,6 +39,19 @@ describe.skipIf(!hasOpenssl())("the authority of clients", () => {
 
   test("can be another one", async () => void (await check("other")));
 
+  test("is reported to have no effect at a plain client address that other machines reach", async () => {
+    const { cert, key } = authorities.same.issue("member");
+    const flags = {
+      ...{ "cert-file": cert, "key-file": key, "trusted-ca-file": authorities.same.cert, "listen-metrics-urls": "http://0.0.0.0:4" },
+      "listen-client-urls": "https://0.0.0.0:1,http://127.0.0.1:2,http://0.0.0.0:3",
+    };
+    const lines: string[] = [];
+    await clientTls(readSettings(flags, {}), { directory, log: (_, line) => lines.push(line), nowMs: Date.now });
+    expect(lines.filter((line) => line.includes("no TLS"))).toEqual([
+      "--listen-client-urls has http://0.0.0.0:3, which has no TLS: clients need no certificate there",
+    ]);
+  });
+
   describe("in a changed file", () => {
     async function start(more: Partial<Settings> = {}) {
       const folder = tempDir("tls");

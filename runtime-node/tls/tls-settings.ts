@@ -4,6 +4,7 @@ import type { SecureContextOptions, SecureVersion } from "node:tls";
 import { parseClientUrl } from "../config/client-url.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { SettingName, Settings } from "../config/settings.ts";
+import { isExposed } from "../protected-mode.ts";
 import type { CertificateUse } from "./certificate-checks.ts";
 import { opensslNames } from "./cipher-suites.ts";
 import { ListenerTls } from "./listener-tls.ts";
@@ -33,6 +34,10 @@ export async function clientTls(settings: Settings, host: TlsHost): Promise<List
   );
   let files = filesOf(settings, { cert: "cert-file", key: "key-file", ca: "trusted-ca-file", crl: "client-crl-file" });
   needAuthority(settings, files, ["client-cert-auth", "client-cert-allowed-hostname"], "trusted-ca-file");
+  for (const { flag, url } of listened) {
+    const isBypass = files.ca !== undefined && flag !== "listen-metrics-urls" && !parseClientUrl(url).secure && isExposed(url);
+    if (isBypass) host.log("warn", `--${flag} has ${url}, which has no TLS: clients need no certificate there`);
+  }
   const secure = listened.find(({ url }) => parseClientUrl(url).secure);
   if (secure === undefined) return undefined;
   if (settings["auto-tls"]) files = { ...files, ...(await selfSignedFiles(settings, host, "auto-tls", files)) };
