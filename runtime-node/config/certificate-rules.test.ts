@@ -11,7 +11,9 @@ test.each([
   ["peer-cert-file", { "peer-cert-file": "cert.pem", "peer-key-file": "key.pem" }, "listen-peer-urls"],
   ["peer-client-cert-auth", { "peer-client-cert-auth": "true", "listen-peer-urls": "http://127.0.0.1:2380" }, "listen-peer-urls"],
 ])("--%s is refused if no address has TLS", (name, flags, address) => {
-  expect(() => readSettings(flags, {})).toThrow(new RegExp(`^--${name} is set, .* set ${address}, for example to https://`));
+  expect(() => readSettings(flags, {})).toThrow(
+    new RegExp(`^--${name} is set, but no address in ${address} has TLS: set it, for example to https://`),
+  );
 });
 
 test.each([

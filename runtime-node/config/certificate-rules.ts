@@ -23,8 +23,8 @@ export function refuseUnusedCertificates(settings: Settings, sourceOf: (name: Se
     if (unused === undefined || urls.some((url) => parseClientUrl(url).secure)) continue;
     const example = (urls[0] ?? "http://localhost:2380").replace("://", "s://");
     throw new ConfigError(
-      `${sourceOf(unused)} is set, but would have no effect, because no address has TLS: ` +
-        `set ${addresses[0]}, for example to ${example}, or remove the settings for certificates`,
+      `${sourceOf(unused)} is set, but no address in ${addresses[0]} has TLS: ` +
+        `set it, for example to ${example}, or remove the settings for certificates`,
     );
   }
 }

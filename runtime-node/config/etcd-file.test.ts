@@ -72,7 +72,7 @@ describe("the file in --config-file, beside variables that etcd would ignore", (
 
   test("requires its certificates", () => {
     expect(() => readOwn(OPEN)).toThrow("but ETCD_LISTEN_CLIENT_URLS would lift that");
-    expect(() => readOwn({ QUORATE_LISTEN_CLIENT_URLS: OPEN.ETCD_LISTEN_CLIENT_URLS })).toThrow("no address has TLS");
+    expect(() => readOwn({ QUORATE_LISTEN_CLIENT_URLS: OPEN.ETCD_LISTEN_CLIENT_URLS })).toThrow("no address in listen-client-urls has TLS");
   });
 
   test("never loses its data to an empty directory", () => {
