@@ -141,6 +141,17 @@ test("deployments that share a bucket delete only their own backups, and do not 
   expect(await fresh!.open().read("a")).toBeDefined();
 });
 
+test("a newer backup from before the last upgrade is not passed over", async () => {
+  const { files, open } = setUp();
+  const { name } = await open().create();
+  const afterRollback = "a/20270101T000000Z.snap";
+  files.set(afterRollback, []);
+  await expect(open().read("a")).rejects.toMatchObject({
+    reason: "conflict",
+    message: expect.stringContaining(`${name}, ${afterRollback}`),
+  });
+});
+
 test("a large backup is sent in parts of one size", async () => {
   const { now, files, open } = setUp();
   now.chunk = new Uint8Array(3 * MIB);

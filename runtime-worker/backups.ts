@@ -151,7 +151,7 @@ export class Backups {
   /**
    * @param name from the `list` of any namespace, or a namespace name for its newest backup
    * @returns undefined if there is no such backup
-   * @throws QuorateError `conflict` if the newest may be that of the wrong deployment
+   * @throws QuorateError `conflict` if the newest may be that of another deployment
    */
   async read(name: string): Promise<{ readonly body: ReadableStream<Uint8Array> } | undefined> {
     const found = NAME.test(name) ? name : (await this.#newestIn(`${name}/`))?.name;
@@ -161,10 +161,15 @@ export class Backups {
   async #newestIn(folder: string): Promise<Backup | undefined> {
     const all = await this.#listIn(folder);
     const newest = new Map(all.map((one) => [ownerOf(one), one]));
-    newest.delete(undefined);
-    if (newest.has(this.#owner) || newest.size <= 1) return newest.get(this.#owner) ?? all.at(-1);
+    const own = newest.get(this.#owner);
+    // A later file without an owner is from this deployment during a rollback, or from another that has not been upgraded.
+    const mayBeOutdated = own !== undefined && (newest.get(undefined)?.name ?? "") > own.name;
+    if (!mayBeOutdated) {
+      newest.delete(undefined);
+      if (own !== undefined || newest.size <= 1) return own ?? all.at(-1);
+    }
     const choices = [...newest.values()].map(({ name }) => name).join(", ");
-    const message = `several deployments have backups in ${folder}: name one in ?backup=. The newest of each are ${choices}`;
+    const message = `several deployments or releases have backups in ${folder}: name one in ?backup=. The newest of each are ${choices}`;
     throw new QuorateError("failedPrecondition", "conflict", message);
   }
 
