@@ -5,7 +5,6 @@ import { isBuilding } from "./build-phase.ts";
 import { stopPrerendering } from "./prerendering.ts";
 import { CONNECT_OPTIONS, Client, type ConnectOptions, connect } from "./connect.ts";
 import { adviceForTests, testEnv } from "./test-env.ts";
-import type { Store } from "../core/recipes/client-port.ts";
 import { refuseUnknownUnlessContext } from "../core/recipes/unknown-options.ts";
 
 /** The variables that are read. */
@@ -45,9 +44,6 @@ export function fromEnv(env?: Variables, options: ConnectOptions = {}): Client {
   return clientFromEnv(Client, env, options);
 }
 
-/** The stores of the clients that `fromEnv` has created. A program may create one for each call, and means the same client. */
-export const storesFromEnv = /* @__PURE__ */ new WeakSet<Store>();
-
 /** Implements `fromEnv` for a class of clients. */
 export function clientFromEnv<C extends Client>(
   Class: new (store: Client["store"], host: Client["host"]) => C,
@@ -58,11 +54,8 @@ export function clientFromEnv<C extends Client>(
   // The method needs its context as `this`, and spreading does not copy it.
   const waitUntil = given.waitUntil && ((work: Promise<unknown>) => given.waitUntil!(work));
   let target = testEnv()?.target;
-  const open = (): Client => {
-    const client = connect({ ...(target ? { retry: options.retry, ...target.connection } : connectionIn(env, options)), waitUntil });
-    storesFromEnv.add(client.store);
-    return client;
-  };
+  const open = (): Client =>
+    connect({ ...(target ? { retry: options.retry, ...target.connection } : connectionIn(env, options)), waitUntil });
   let opened = open();
   // A client at the top of a module is older than the store of a test, and outlives it.
   const current = (): Client => {

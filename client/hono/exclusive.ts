@@ -1,7 +1,6 @@
 /** Lets one request at a time through, across all instances of a program. */
 import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../tiny.ts";
-import { runUnderLock } from "../locks/nested-locks.ts";
 import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
@@ -64,7 +63,7 @@ export function exclusive(
     const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), storeTimeoutMs(options)));
     try {
       trackTxns(hold);
-      await unlessLost(hold, () => runUnderLock(q, hold, next));
+      await unlessLost(hold, next);
       await releaseAfterBody(c, q, hold, release);
       // A handler that is still streaming may yet commit.
       if (releasing !== undefined && c.res.status < 400) checkCommitted(hold, `the handler of ${c.req.method} ${c.req.path}`);

@@ -17,7 +17,6 @@ import { type AnyLockOptions, acquireAndRead, lockResource, requestAndWait, requ
 import type { LockHold } from "./lock-hold.ts";
 import type { InferredLockOptions, LockWork } from "./lock-overloads.ts";
 import type { LockRead, LockReadOptions, LockValues } from "./lock-reads.ts";
-import { refuseNested, runUnderLock } from "./nested-locks.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { checkAcquireOptions } from "./entry-options.ts";
 
@@ -32,7 +31,7 @@ export function acquireLock<const Read extends LockRead>(
 ): Promise<LockHold<LockValues<Read>>>;
 /**
  * Waits for a lock and acquires it. Another call with the same `id` returns the same hold.
- * @throws QuorateError `held` on timeout; `conflict` without `wait` inside `withLock` for the same name; `sessionLost`, `badField`; the signal's reason
+ * @throws QuorateError `held` on timeout; `sessionLost`, `badField`; the signal's reason
  */
 export function acquireLock(context: RecipeContext, name: string, options?: LockOptions): Promise<Hold>;
 /** @hidden Makes the compiler name the wrong option: see client/overloads.ts. */
@@ -43,10 +42,7 @@ export function acquireLock<Given, const Read extends LockRead>(
 ): Promise<Hold>;
 export async function acquireLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | null> {
   checkAcquireOptions("lock", options, ["wait", "owner", "read"]);
-  return acquireSeparately(context, "locks", name, options, (own) => {
-    refuseNested(context, name, own);
-    return acquireAndRead(context, name, own, requestAndWait);
-  });
+  return acquireSeparately(context, "locks", name, options, (own) => acquireAndRead(context, name, own, requestAndWait));
 }
 
 /** Acquires a lock without waiting, and reads keys in the same request. Returns null if it is held or has waiters. */
@@ -71,10 +67,9 @@ export async function tryLock(context: RecipeContext, name: string, options: Loc
 /** Like `acquireLock`, but returns a ticket on timeout. The client stays queued as long as its session is renewed. */
 export async function queueForLock(context: RecipeContext, name: string, options: LockOptions = {}): Promise<Hold | LockTicket> {
   checkAcquireOptions("queueForLock", options, ["wait", "owner"]);
-  return acquireSeparately(context, "locks", name, options, (own) => {
-    refuseNested(context, name, own);
-    return runOperation("queueForLock", [context, name, own], (store) => acquireOrQueue(context, store, lockResource(name, own), own));
-  });
+  return acquireSeparately(context, "locks", name, options, (own) =>
+    runOperation("queueForLock", [context, name, own], (store) => acquireOrQueue(context, store, lockResource(name, own), own)),
+  );
 }
 
 /**
@@ -158,7 +153,7 @@ export async function withLock<T>(context: RecipeContext, name: string, first: u
   // A function that does not expect values may have an optional second parameter of its own.
   const run = (): Promise<T> => (hasOptions ? work(hold, { values: hold.values }) : work(hold));
   trackTxns(hold);
-  const result = await whileHeld(hold, () => runUnderLock(context, hold, run));
+  const result = await whileHeld(hold, run);
   checkCommitted(hold, `withLock(${JSON.stringify(name)})`);
   return result;
 }

@@ -84,12 +84,6 @@ describe("TestStore.start({ fromEnv: true })", () => {
     }
   });
 
-  test("refuses a nested lock, although each call has its own client", async () => {
-    await using store = await TestStore.start({ fromEnv: true });
-    const nested = (): Promise<void> => fromEnv().withLock("a", { signal: AbortSignal.timeout(1_000) }, async () => {});
-    await expect(store.run(fromEnv().withLock("a", nested))).rejects.toMatchObject({ reason: "conflict" });
-  });
-
   test("does not let real I/O under a lock use up the wait of the next call", async () => {
     await using store = await TestStore.start({ fromEnv: true });
     const work = (): Promise<string> => fromEnv().withLock("a", { wait: "1s" }, () => realSleep(300, "done"));

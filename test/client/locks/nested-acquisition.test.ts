@@ -1,4 +1,4 @@
-/** A locked function that asks for its own lock would wait forever. Other calls for that lock wait for their turn. */
+/** Calls for the same lock wait for each other, even if the holder has started them. */
 import { Hono } from "hono";
 import { expect } from "vitest";
 import { exclusive } from "../../../client/hono/exclusive.ts";
@@ -6,22 +6,17 @@ import { sentenceTests } from "../queues/sentence-tests.ts";
 
 const test = sentenceTests();
 
-const NESTED = { reason: "conflict", message: expect.stringMatching(/"a".*hold\.reenter\(\).*wait/) };
 const nothing = async (): Promise<void> => {};
 
-test("a nested call without wait is refused", async ({ q }) => {
-  const session = await q.session();
-  const calls: (() => Promise<unknown>)[] = [
-    () => q.withLock("a", nothing),
-    () => q.lock("a", { session }),
-    () => q.locks(["a", "b"]),
-    () => q.withLock("b", () => q.withLock("a", nothing)),
-  ];
-  for (const call of calls) await expect(q.withLock("a", call)).rejects.toMatchObject(NESTED);
-  await session.end();
+test("a call that a locked function starts, and does not await, gets the lock afterwards", async ({ q }) => {
+  const { next, fence } = await q.withLock("a", async (hold) => ({
+    next: q.withLock("a", async (later) => later.fence),
+    fence: hold.fence,
+  }));
+  expect(await next).toBeGreaterThan(fence);
 });
 
-test("a nested call that cannot wait forever is sent", async ({ q }) => {
+test("a nested call competes with its caller", async ({ q }) => {
   await q.withLock("a", async (hold) => {
     await expect(q.lock("a", { wait: "1s" })).rejects.toMatchObject({ reason: "held" });
     expect(await q.tryLock("a")).toBeNull();
@@ -42,13 +37,11 @@ test("a handler under exclusive has the same rules as a locked function", async 
   const app = new Hono()
     .onError((error, c) => c.text(error.message, 500))
     .use(exclusive(q, "a"))
-    .get("/nested", (c) => q.withLock("a", async () => c.text("done")))
     .get("/forgets/:status", (c) => {
       q.txn().ifHeld(c.var.hold).put("n", "1");
       return new Response("own", { status: Number(c.req.param("status")) });
     });
   const textOf = async (path: string): Promise<string> => (await app.request(path)).text();
-  expect(await textOf("/nested")).toContain("hold.reenter()");
   expect(await textOf("/forgets/200")).toContain("never committed");
   expect(await textOf("/forgets/400")).toBe("own");
 });
