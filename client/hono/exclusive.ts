@@ -65,8 +65,8 @@ export function exclusive(
       trackTxns(hold);
       await unlessLost(hold, next);
       await releaseAfterBody(c, q, hold, release);
-      // A handler that is still streaming may yet commit.
-      if (releasing !== undefined && c.res.status < 400) checkCommitted(hold, `the handler of ${c.req.method} ${c.req.path}`);
+      // A handler that is still streaming, or has reentered the lock, may yet commit.
+      if (hold.isReleased && c.res.status < 400) checkCommitted(hold, `the handler of ${c.req.method} ${c.req.path}`);
     } catch (error) {
       await release();
       throw error;

@@ -154,6 +154,7 @@ export async function withLock<T>(context: RecipeContext, name: string, first: u
   const run = (): Promise<T> => (hasOptions ? work(hold, { values: hold.values }) : work(hold));
   trackTxns(hold);
   const result = await whileHeld(hold, run);
-  checkCommitted(hold, `withLock(${JSON.stringify(name)})`);
+  // Work that has reentered the lock may yet commit.
+  if (hold.isReleased) checkCommitted(hold, `withLock(${JSON.stringify(name)})`);
   return result;
 }

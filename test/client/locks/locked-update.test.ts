@@ -256,6 +256,12 @@ describe("mistakes", () => {
     await expect(txn.commit()).rejects.toThrow("discarded");
   });
 
+  inCluster("writes can be committed later if the lock was reentered", async (_, q) => {
+    const later = await q.withLock("l", async (hold) => hold.reenter().txn().put("n", "1"));
+    await later.commitAndRelease();
+    expect([(await q.kv.get("n"))?.value, await holder(q)]).toEqual(["1", undefined]);
+  });
+
   inCluster("a value that was not read is an error", async (_, q) => {
     const values = await q.withLock("l", { read: ["a"] }, async (hold) => hold.values);
     expect(() => Reflect.get(values, "n")).toThrow('"n" was not read');

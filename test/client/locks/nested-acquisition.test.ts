@@ -2,6 +2,7 @@
 import { Hono } from "hono";
 import { expect } from "vitest";
 import { exclusive } from "../../../client/hono/exclusive.ts";
+import type { Txn } from "../../../client/keys/txn.ts";
 import { sentenceTests } from "../queues/sentence-tests.ts";
 
 const test = sentenceTests();
@@ -34,9 +35,14 @@ test("concurrent calls take turns, even in one session", async ({ q }) => {
 });
 
 test("a handler under exclusive has the same rules as a locked function", async ({ q }) => {
+  let later: Txn | undefined;
   const app = new Hono()
     .onError((error, c) => c.text(error.message, 500))
     .use(exclusive(q, "a"))
+    .get("/continues", (c) => {
+      later = q.txn().ifHeld(c.var.hold.reenter()).put("n", "2");
+      return c.text("accepted");
+    })
     .get("/forgets/:status", (c) => {
       q.txn().ifHeld(c.var.hold).put("n", "1");
       return new Response("own", { status: Number(c.req.param("status")) });
@@ -44,4 +50,6 @@ test("a handler under exclusive has the same rules as a locked function", async 
   const textOf = async (path: string): Promise<string> => (await app.request(path)).text();
   expect(await textOf("/forgets/200")).toContain("never committed");
   expect(await textOf("/forgets/400")).toBe("own");
+  expect(await textOf("/continues")).toBe("accepted");
+  expect((await later!.commit()).succeeded).toBe(true);
 });
