@@ -75,6 +75,8 @@ export function clientFromEnv<C extends Client>(
 function optionsIn(given: ConnectOptions): ConnectOptions {
   refuseUnknownUnlessContext("fromEnv", given, CONNECT_OPTIONS);
   const names = CONNECT_OPTIONS.filter((name) => given[name] !== undefined && (name !== "url" || typeof given.url === "string"));
+  // A caller that passes on the token of a user who has none must not get the permissions of `QUORATE_TOKEN`.
+  if ("token" in given) names.push("token");
   return Object.fromEntries(names.map((name) => [name, given[name]]));
 }
 

@@ -417,6 +417,17 @@ describe("connect()", () => {
     expect(() => fromEnv({})).toThrow(/^QUORATE_URL must be/);
   });
 
+  test("fromEnv() sends no token if its option is undefined, instead of that of the app", async () => {
+    const sent: (string | null)[] = [];
+    const fetch = async (_url: string, init: RequestInit): Promise<Response> => {
+      sent.push(new Headers(init.headers).get("authorization"));
+      return new Response("", { status: 403 });
+    };
+    const q = fromEnv({ QUORATE_URL: "http://a:1", QUORATE_TOKEN: "app" }, { fetch, token: undefined });
+    await expect(q.kv.get("x")).rejects.toThrow("403");
+    expect(sent).toEqual([null]);
+  });
+
   test("operations that need append are refused for etcd, and send no write", async () => {
     const asked: string[] = [];
     const fetch = async (url: string): Promise<Response> => {
