@@ -50,6 +50,7 @@ test.each([
 
 test.each([
   { $ref: "#/$defs/all", $defs: { all: { type: "object", properties: { db: { required: ["host"] } } } } },
+  { type: "object", properties: { port: { type: "number" } }, required: [] },
   { properties: { type: true, pattern: { default: { type: "int" }, "x-note": { type: "int" } }, child: { $ref: "#" } } },
   {
     properties: { a: { $ref: "#/definitions/a~1b%20c" } },

@@ -48,7 +48,9 @@ export function* jsonSchemaOf(given: unknown): Steps<object> {
   const forWhole = new Set([schema]);
   for (const part of forWhole) {
     if (converted !== undefined) delete part["required"]; // readers still require those keys
-    const rule = Object.keys(part).find((keyword) => RULES_ACROSS_KEYS.test(keyword));
+    // Generators write an empty `required` if all keys are optional.
+    const requiresNothing = (part["required"] as unknown[] | undefined)?.length === 0;
+    const rule = Object.keys(part).find((keyword) => RULES_ACROSS_KEYS.test(keyword) && !(keyword === "required" && requiresNothing));
     const advice = rule === "required" ? "Remove it, or pass a Zod object to setSchema" : 'Describe each key in "properties"';
     if (rule !== undefined) throw refuse(`"${rule}" cannot be enforced, because each key is checked by itself. ${advice}`);
     if (![part["type"] ?? "object"].flat().includes("object")) throw refuse('must have the type "object", with a property for each key');
