@@ -151,7 +151,7 @@ export function openStore(given: ConnectOptions, openSocket: OpenSocket = socket
   const sender = custom ?? place;
   // A token function or a custom `fetch` may call another client, which must not be queued behind the calls that wait for it.
   const queueOwner = given.platform ?? (typeof token === "function" ? token : sender);
-  // The same store and the same clock. A cache that depends on permissions also compares the token and `fetch`: see `HttpStore.identity`.
+  // The same store and the same clock. A cache that depends on permissions also compares the token: see `HttpStore.identity`.
   const origin = [place, given.binding, given.jurisdiction, url, ...endpoints];
   // A custom `fetch` may add the credentials or the trace of the current incoming request, so it gets each call by itself.
   const deferBatch = given.platform ? given.platform.defer : custom ? undefined : hostDefer();

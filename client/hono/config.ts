@@ -1,16 +1,16 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { CacheTable, cacheKey } from "../cached/cache-table.ts";
+import { CacheTable } from "../cached/cache-table.ts";
 import { CachedRead } from "../cached/cached-read.ts";
+import { clientKey } from "../cached/client-key.ts";
 import { type Tagged, readIfChanged } from "../cached/conditional-read.ts";
 import { configRoute } from "../cached/config-route.ts";
 import type { ConfigSnapshot, Duration, StandardSchema } from "../tiny.ts";
 import { isConfigSchema } from "../config/config-schema.ts";
-import type { HttpStore } from "../transport/http-store.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
-import type { Host, Store } from "../../core/recipes/client-port.ts";
+import type { Host } from "../../core/recipes/client-port.ts";
 import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { milliseconds } from "../../core/recipes/durations.ts";
@@ -48,7 +48,7 @@ interface KnownConfig {
   readonly reading: Reading;
 }
 
-/** The configuration in one store. */
+/** The configuration in one store, as one token reads it. */
 interface StoreConfig {
   readonly cache: CachedRead<KnownConfig>;
   /** The values that have arrived last. The cache lacks them until the history of the invalid ones has been read too. */
@@ -59,7 +59,7 @@ interface StoreConfig {
  * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration. While the
  * published value of a key is invalid, requests get its last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
  * may be older than `maxAge`. If no valid state is available, it responds with 503.
- * @param client clients with the same address share their values
+ * @param client clients with the same address and token share their values
  */
 export function config<T extends object>(
   client: ClientSource,
@@ -73,7 +73,7 @@ export function config<T extends object>(
  *
  * Each value is converted to the type of its default. The middleware polls instead of watching, because many serverless hosts freeze
  * between requests. Booleans are `true` or `false`, `yes` or `no`, `on` or `off`, `1` or `0`, in any case.
- * @param client clients with the same address share their values
+ * @param client clients with the same address and token share their values
  */
 export function config<T extends object>(
   client: ClientSource,
@@ -102,7 +102,8 @@ export function config(
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
     await host.stopPrerendering?.();
-    const { cache, received } = caches.get(storeKey(store), () => openConfig(name, reader, onInvalid));
+    // The key leaves out `fetch`. An app may create one for each request, and must still have its values during an outage.
+    const { cache, received } = caches.get(await clientKey({ store, host }), () => openConfig(name, reader, onInvalid));
     const hasFallback = (): boolean => cache.value !== undefined || allowsDefaults;
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
@@ -137,12 +138,4 @@ function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions
     isRefusal: (error) => !isUnavailable(error),
   });
   return { cache, received: () => received };
-}
-
-const storeKeys = /* @__PURE__ */ new WeakMap<Store, string>();
-
-/** Leaves out the token and `fetch`. An app may create both for each request, and must still have its values during an outage. */
-function storeKey(store: Store): string {
-  if (!storeKeys.has(store)) storeKeys.set(store, cacheKey((store as Partial<HttpStore>).origin ?? [store]));
-  return storeKeys.get(store)!;
 }

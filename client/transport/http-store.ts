@@ -48,8 +48,9 @@ export interface HttpStore extends ClientStore, OperationStore {
   readonly hibernates: boolean | undefined;
   /** Values that are the same for two clients if they have the same address and clock. */
   readonly origin: readonly unknown[];
-  /** Values that are the same for two clients only if they have the same store, clock and credentials. */
+  /** Values that are the same for two clients only if they have the same store, clock and token. */
   readonly identity: () => Promise<readonly unknown[]>;
+  readonly givenFetch: HttpStoreOptions["givenFetch"];
   /** Makes a call that `Store` does not have, with the same endpoints, retries and token. @throws QuorateError */
   call<T>(call: Call<T>, signal?: AbortSignal): Promise<T>;
 }
@@ -70,7 +71,8 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
     load: isWorker() ? { acquisitions: 0 } : known,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
     origin,
-    identity: async () => [...origin, givenFetch, await acrossRequests(tokens.current())],
+    identity: async () => [...origin, await acrossRequests(tokens.current())],
+    givenFetch,
     get hibernates(): boolean | undefined {
       return socketBody ? (hibernates ?? known.prefersSockets) : false;
     },

@@ -2,11 +2,11 @@
 import { Hono } from "hono";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import * as z from "zod";
-import { Config, type FullClient, connect, text } from "../../../client/all.ts";
+import { Config, type FullClient, attenuate, connect, text } from "../../../client/all.ts";
 import { Client } from "../../../client/tiny.ts";
 import type { Platform } from "../../../client/host.ts";
 import { serviceFetch } from "../../../client/registry/service-fetch.ts";
-import type { HttpStore } from "../../../client/transport/http-store.ts";
+import type { HttpStore, Token } from "../../../client/transport/http-store.ts";
 import { config } from "../../../client/hono/config.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
@@ -160,6 +160,19 @@ describe.each([
     await using other = await startTestStore();
     await write("other", other);
     expect([await store.run(read(store.client().q)), await other.run(read(other.client().q))]).toEqual(["v1", "other"]);
+  });
+
+  test("clients share a value only if they have the same token", async () => {
+    const readWith = (token: Token | undefined): Promise<string> =>
+      store.run(read(connect({ url: "http://store.test", fetch, platform, token })).catch(({ code }: { code: string }) => code));
+    const mayRead = (await (serving.q.store as HttpStore).identity()).at(-1) as string;
+    const mayNotRead = await attenuate(mayRead, { allow: ["kv:a:read"] });
+    expect([await readWith(mayRead), await readWith(() => mayRead), statuses]).toEqual(["v1", "v1", [200]]);
+    expect([await readWith(mayNotRead), await readWith(() => mayNotRead)]).toEqual(["permissionDenied", "permissionDenied"]);
+    tripMs = 60_000;
+    await store.advance(subject.maxAgeMs);
+    expect(await readWith(mayRead)).toBe("v1");
+    expect(await readWith(mayNotRead)).not.toBe("v1");
   });
 
   test("a new store at the same address is noticed, although it has the same revisions", async () => {
