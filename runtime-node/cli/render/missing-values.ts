@@ -18,6 +18,7 @@ import {
   isTruthy,
   toValueSync,
 } from "liquidjs";
+import type { TemplateContext } from "./template-context.ts";
 import { TemplateError } from "./template-errors.ts";
 
 /** A filter of the engine. */
@@ -45,19 +46,40 @@ export function handleMissingValues(engine: Liquid): void {
   }
 }
 
-/** A comparison that holds only because the engine takes a missing value for 0. It is an error, unless `and` or `or` does not need it. */
+const COMPARES_MISSING = "a condition compares a missing value. Test for it first, as in {% if a and a < 10 %}, or assign it a default";
+const COMPARES_SIZE =
+  "a condition compares the size of an object that has no such field. To count its fields, assign the result of the filter size. " +
+  "Otherwise test for the field first, as in {% if a.size and a.size > 10 %}";
+
+/** A comparison whose result would be a guess. It is an error, unless `and` or `or` does not need it. */
 class Undecided extends Drop {
+  readonly #why: string;
+
+  constructor(why: string) {
+    super();
+    this.#why = why;
+  }
+
   override valueOf(): never {
-    throw new TemplateError("a condition compares a missing value. Test for it first, as in {% if a and a < 10 %}, or assign it a default");
+    throw new TemplateError(this.#why);
   }
 }
 
 type Operator = (left: unknown, right: unknown, context: Context) => unknown;
 
-function ordering(name: string): Operator {
+const ORDERINGS = ["<", "<=", ">", ">="];
+
+function comparison(name: string): Operator {
   return (left, right, context) => {
-    const holds = toValueSync((defaultOperators[name] as Operator)(left, right, context));
-    return holds === true && (left === null || right === null) ? new Undecided() : holds;
+    const compare = (one: unknown, other: unknown): unknown => toValueSync((defaultOperators[name] as Operator)(one, other, context));
+    const holds = compare(left, right);
+    if (left !== null && right !== null) return holds;
+    // In Liquid, `a.size > 0` asks whether an object has any fields. A missing operand was looked up just before its operator.
+    const { fieldCount: count } = (context as TemplateContext).rendering;
+    if (count !== undefined && typeof (left ?? right) === "number" && compare(left ?? count, right ?? count) !== holds)
+      return new Undecided(COMPARES_SIZE);
+    // The engine takes a missing value for 0.
+    return holds === true && ORDERINGS.includes(name) ? new Undecided(COMPARES_MISSING) : holds;
   };
 }
 
@@ -72,7 +94,7 @@ function connective(decisive: boolean): Operator {
 /** Liquid's operators, except that a missing value is not smaller or larger than another. */
 export const OPERATORS = {
   ...defaultOperators,
-  ...Object.fromEntries(["<", "<=", ">", ">="].map((name) => [name, ordering(name)])),
+  ...Object.fromEntries([...ORDERINGS, "==", "!="].map((name) => [name, comparison(name)])),
   and: connective(false),
   or: connective(true),
 } as Operators;

@@ -11,6 +11,8 @@ export interface Rendering {
   /** By kind, the names that were read. Undefined stands for all. */
   readonly read: ReadonlyMap<Source["kind"], ReadonlySet<string | undefined>>;
   readonly limits: TemplateLimits;
+  /** If the last value that was missing is the `size` of an object: the number of its fields. */
+  fieldCount?: number | undefined;
 }
 
 type Scope = Parameters<Context["readProperty"]>[0];
@@ -34,7 +36,11 @@ export class TemplateContext extends Context {
   /** Liquid's `size` of an object is its number of fields, which would replace a missing setting of that name. */
   override readProperty(parent: Scope, step: Step): unknown {
     const isObject = typeof parent === "object" && parent !== null && !Array.isArray(parent) && !(parent instanceof Drop);
-    return step === "size" && isObject ? (parent as { size?: unknown }).size : super.readProperty(parent, step);
+    const isSize = step === "size" && isObject;
+    const value: unknown = isSize ? (parent as { size?: unknown }).size : super.readProperty(parent, step);
+    if (value === undefined || value === null)
+      this.rendering.fieldCount = isSize && value === undefined ? Object.keys(parent).length : undefined;
+    return value;
   }
 
   /** Sources are found by static analysis, which sees neither a part with a variable name nor the expression in a filter's argument. */

@@ -66,6 +66,15 @@ test("size is a field of an object, and the filter size counts its fields", () =
   expect(render('{{ config.app.list | where: "size", 1 | size }}', '{"list":[{"a":5},{"size":1,"a":5}]}')).toBe("1");
 });
 
+test.each(["config.app.size > 0", "0 < config.app.size", "config.app.size == 1", "config.app.size != 1"])(
+  "%s is refused if the number of fields would give another result",
+  (condition) => {
+    expect(() => holds(condition, '{"a":1}')).toThrow("the filter size");
+    expect(holds(`config.app.size and ${condition}`, '{"a":1}')).toBe(false);
+    expect(holds('config.app.size == "large" or config.app.size > 5 or config.app.n > 0', '{"a":1}')).toBe(false);
+  },
+);
+
 test.each(["config.app.n < 10", "config.app.n >= 0", "10 > config.app.n", "config.app.n < 10 and true", "false or config.app.n < 10"])(
   "%s does not take its branch for a missing value",
   (condition) => {
