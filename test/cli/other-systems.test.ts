@@ -27,6 +27,7 @@ beforeAll(async () => {
     tree() { echo "$1"; for child in $(ps -A -o pid= -o ppid= | awk -v parent="$1" '$2 == parent { print $1 }'); do tree "$child"; done; }
     kill -s KILL $(tree "$2")`,
   );
+  install("icacls.exe", 'echo "$1 BUILTIN\\\\Users:(I)(RX)"; case "$1" in */secret.txt) echo "  PC\\\\guest:(DENY)(R)" ;; esac');
   server = await startQuorate();
 });
 afterAll(() => server.stop());
@@ -121,6 +122,12 @@ describe("on Windows", () => {
     const { code, stderr } = await quorate(["render", "--once", "site.liquid", "NGINX\\site"], { preload }).ended;
     expect(code, stderr).toBe(0);
     expect(readFileSync(join(folder, "NGINX\\site"), "utf8")).toBe("listen 80;");
+  });
+
+  test("quorate render writes a file in place if its ACL is not only inherited", async () => {
+    for (const name of ["text.liquid", "secret.txt", "public.txt"]) writeFileSync(join(folder, name), name);
+    const { stdout, stderr } = await quorate("render --once text.liquid secret.txt text.liquid public.txt".split(" ")).ended;
+    expect(stdout + stderr).toMatch(/secret.txt written in place\n.*public.txt written\n/);
   });
 });
 

@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { FileHandle } from "node:fs/promises";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 
 /** Prints the entries of an ACL, where GNU's cp is missing. */
@@ -13,20 +14,34 @@ const LIST_ACL: Partial<Record<NodeJS.Platform, readonly string[]>> = {
 /** A line such as `user::rw-` of getfacl, or ` 0: user:www allow read` of ls. */
 const ACL_ENTRY = /^(user:| *\d+: )/m;
 
+/** An entry of icacls that is not inherited, such as `PC\ann:(F)`. */
+const OWN_WINDOWS_ENTRY = /:\((?!I\))/;
+
 /**
  * Gives a new file the ACL of another. With GNU's cp, it also gets the extended attributes and the SELinux label, as far as this user may
- * set them. The new file is passed by its descriptor, because whoever can write to its directory could replace its name with a link.
- * @param from an absolute path
- * @returns false if the other file is known to have an ACL that the new one lacks
+ * set them. The new file is changed by its descriptor, because whoever can write to its directory could replace its name with a link.
+ * @param from the absolute path and the mode of a file in the same directory
+ * @returns false if their ACLs may differ
  */
-export async function copyAccessRules(from: string, to: FileHandle): Promise<boolean> {
+export async function copyAccessRules(
+  from: { readonly path: string; readonly mode: number },
+  to: { readonly path: string; readonly file: FileHandle },
+): Promise<boolean> {
+  if (process.platform === "win32") {
+    const { isDone, output } = await run([join(process.env["SystemRoot"] ?? "C:\\Windows", "System32", "icacls.exe"), from.path]);
+    return isDone && !OWN_WINDOWS_ENTRY.test(output);
+  }
   if (process.platform === "linux") {
     const copy = ["cp", "--attributes-only", "--preserve=all", "--no-preserve=timestamps"];
-    const { isDone, output } = await run([...copy, from, "/proc/self/fd/3"], to.fd);
+    const { isDone, output } = await run([...copy, from.path, "/proc/self/fd/3"], to.file.fd);
     if (isDone || output.includes("permissions for")) return isDone;
   }
   const list = LIST_ACL[process.platform];
-  return list === undefined || !ACL_ENTRY.test((await run([...list, from])).output);
+  // The new file may have inherited an ACL from its directory.
+  const listed = list && (await run([...list, from.path, to.path]));
+  if (listed?.isDone === true) return !ACL_ENTRY.test(listed.output);
+  // With an ACL, the group's bits are its mask. Without that ACL, they would open a private file to the whole group.
+  return (from.mode & 0o044) !== 0o040;
 }
 
 /** Runs a program, which may not be installed. @param descriptor becomes its descriptor 3 */

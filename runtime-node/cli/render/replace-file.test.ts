@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from "node:child_process";
-import { linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
+import { chmodSync, linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
@@ -74,6 +74,31 @@ describe.runIf(spawnSync("setfacl", ["--version"]).status === 0)("with ACLs (nee
     expect([await replaceFile(plain, "new"), await replaceFile(shared, "new")]).toEqual([false, true]);
     expect(readersOf(shared)).toContain("user:4321:r");
   });
+
+  test("without GNU cp, a file does not inherit the ACL of its directory", async () => {
+    const [file, programs] = [privateFile(), tempDir("programs")];
+    execFileSync("setfacl", ["-dm", "u:4321:r", dirname(file)]);
+    symlinkSync(execFileSync("which", ["getfacl"], { encoding: "utf8" }).trim(), join(programs, "getfacl"));
+    vi.stubEnv("PATH", programs);
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await replaceFile(file, "new");
+    expect(readersOf(file)).not.toContain("4321");
+  });
+});
+
+test.runIf(process.platform === "linux").each([
+  ["640", true],
+  ["440", true],
+  ["600", false],
+  ["644", false],
+])("if no program can read its ACL, a file with the mode %s is written in place: %s", async (mode, inPlace) => {
+  const file = join(folder, `mode-${mode}`);
+  writeFileSync(file, "old");
+  chmodSync(file, mode);
+  vi.stubEnv("PATH", folder);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await replaceFile(file, "new")).toBe(inPlace);
+  expect([readFileSync(file, "utf8"), (lstatSync(file).mode & 0o777).toString(8)]).toEqual(["new", mode]);
 });
 
 test("a file that becomes empty gets a new modification time", async () => {

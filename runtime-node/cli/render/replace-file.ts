@@ -1,7 +1,7 @@
 /** Replaces a file: atomically if possible, and otherwise in place. */
 import { randomUUID } from "node:crypto";
 import type { Stats } from "node:fs";
-import { type FileHandle, open, readlink, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
+import { type FileHandle, chmod, open, readlink, realpath, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, isAbsolute, join, sep } from "node:path";
 import { retryRename } from "../../../adapters/file-storage/retry-rename.ts";
 import { copyAccessRules } from "./access-rules.ts";
@@ -50,7 +50,7 @@ export async function replaceFile(
 
 /** The file is never empty in between, and it grows before anything is overwritten, so that a full disk leaves the former content. */
 async function overwrite(path: string, content: Buffer): Promise<void> {
-  const file = await open(path, "r+");
+  const file = await openToOverwrite(path);
   const write = async (from: number, to: number): Promise<void> => {
     for (let at = from; at < to;) at += (await file.write(content, at, to - at, at)).bytesWritten;
   };
@@ -68,6 +68,18 @@ async function overwrite(path: string, content: Buffer): Promise<void> {
   }
 }
 
+/** The owner of a read-only file, such as one with the mode 440, could replace it, and so may overwrite it too. */
+async function openToOverwrite(path: string): Promise<FileHandle> {
+  try {
+    return await open(path, "r+");
+  } catch (error) {
+    const { uid, mode } = await stat(path);
+    if ((error as NodeJS.ErrnoException).code !== "EACCES" || uid !== process.geteuid?.()) throw error;
+    await chmod(path, (mode & 0o7777) | 0o200);
+    return open(path, "r+").finally(() => chmod(path, mode & 0o7777));
+  }
+}
+
 async function renameOver(path: string, content: string | Buffer, former: Stats | undefined, mode: number): Promise<void> {
   const target = await targetOf(path);
   const directory = dirname(target);
@@ -75,7 +87,7 @@ async function renameOver(path: string, content: string | Buffer, former: Stats 
   const temporary = join(directory, `.${basename(target)}.${randomUUID()}`);
   const file = await open(temporary, "wx", former === undefined ? mode : 0o600);
   try {
-    if (former !== undefined) await takeOver(file, target, former);
+    if (former !== undefined) await takeOver(file, temporary, target, former);
     await file.writeFile(content);
     if (former !== undefined) await file.chmod(former.mode & 0o7777); // last, because writing clears the bits setuid and setgid
     await file.sync();
@@ -101,8 +113,9 @@ async function targetOf(path: string): Promise<string> {
   return targetOf(isAbsolute(link) ? link : directory + sep + link); // `join` would resolve `..` before the links in front of it
 }
 
-async function takeOver(file: FileHandle, formerPath: string, { uid, gid }: Stats): Promise<void> {
+async function takeOver(file: FileHandle, path: string, formerPath: string, { uid, gid, mode }: Stats): Promise<void> {
   const created = await file.stat();
   if (created.uid !== uid || created.gid !== gid) await file.chown(uid, gid);
-  if (!(await copyAccessRules(formerPath, file))) throw Object.assign(new Error(`cannot copy the ACL of ${formerPath}`), { code: "EPERM" });
+  if (!(await copyAccessRules({ path: formerPath, mode }, { path, file })))
+    throw Object.assign(new Error(`cannot copy the ACL of ${formerPath}`), { code: "EPERM" });
 }
