@@ -7,7 +7,13 @@ import { type QuorateError, isQuorateError, isReason } from "../../core/errors.t
 import { ConfigError } from "../config/config-error.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
 import { printError } from "../visible-text.ts";
-import { type ClientSettings, DEFAULT_ENDPOINT, type GivenSettings, readClientSettings } from "../connection/client-settings.ts";
+import {
+  type ClientSettings,
+  DEFAULT_ENDPOINT,
+  type GivenSettings,
+  readClientSettings,
+  refuseDefaultStore,
+} from "../connection/client-settings.ts";
 import { Cluster, type StatusReply } from "../connection/cluster.ts";
 import { contextValues } from "../connection/contexts.ts";
 import { callEach } from "../connection/each-endpoint.ts";
@@ -84,7 +90,9 @@ export function onCluster<Flags extends object>(
   return command.action(async () => {
     const exitCode = (code: number, error: unknown): number => (runsProgram(command.args) ? runnerExit(code, error) : code);
     await reportErrors(async () => {
-      const cluster = await Cluster.open(readSettings(command));
+      const given = readSettings(command);
+      if (APP_WRITERS.has(firstWordOf(command))) refuseDefaultStore(command.optsWithGlobals<GivenSettings>(), process.env, given.endpoints);
+      const cluster = await Cluster.open(given);
       const { settings } = cluster;
       const end = new AbortController();
       const hint = new NamespaceHint(cluster);
@@ -109,6 +117,12 @@ export function onCluster<Flags extends object>(
 
 /** `lease` for `quorate lease grant`. */
 const firstWordOf = (command: Command): string => (command.parent?.parent ? firstWordOf(command.parent) : command.name());
+
+/**
+ * The commands and groups that change an app's data. The others can mean the default store beside an app's `QUORATE_URL`: an operator
+ * administers the cluster there, and `lock` or `run` passes that variable to its program.
+ */
+const APP_WRITERS = new Set("put del txn undo import config queue target schedule subscription jobs service".split(" "));
 
 /** Groups whose commands name a namespace themselves. */
 const NAMESPACE_GROUPS = new Set(["namespace", "app"]);

@@ -6,6 +6,7 @@ import { readFileSync } from "node:fs";
 import { Option } from "commander";
 import type { Token } from "../../client/transport/http-store.ts";
 import { parseDuration } from "../../core/recipes/durations.ts";
+import { DEFAULT_NAMESPACE } from "../../core/store/default-namespace.ts";
 import type { ClientVariable } from "./client-variables.ts";
 import { withoutQuotes } from "../config/quotes.ts";
 import { decodeText } from "../config/saved-text.ts";
@@ -206,6 +207,24 @@ function refuseOtherAddress(environment: Readonly<Record<string, string | undefi
     const remedy = `choose the store with --endpoints, QUORATE_ENDPOINTS or --context, or unset ${name}`;
     throw new CommandError(`${name} ${why}, so the command would go to ${fallback.join(",")} instead: ${remedy}`, EXIT.usage);
   }
+}
+
+/**
+ * An operator's shell often has the members in `QUORATE_ENDPOINTS` when an app's variables are loaded into it. A write would then succeed in
+ * the default store, where the app never sees it.
+ * @throws CommandError
+ */
+export function refuseDefaultStore(
+  flags: GivenSettings,
+  environment: Readonly<Record<string, string | undefined>>,
+  endpoints: readonly string[],
+): void {
+  const namespaceOf = (urls = ""): string | undefined => /\/ns\/([a-z\d-]+)/.exec(urls)?.[1];
+  const ofApp = namespaceOf(environment["QUORATE_URL"]) ?? DEFAULT_NAMESPACE;
+  if (flags.endpoints !== undefined || !environment["QUORATE_ENDPOINTS"]?.trim()) return;
+  if (ofApp === DEFAULT_NAMESPACE || namespaceOf(endpoints[0]) !== undefined) return;
+  const remedy = 'pass --endpoints "$QUORATE_URL" for the app, or --endpoints "$QUORATE_ENDPOINTS" for the default store';
+  throw new CommandError(`QUORATE_URL names the namespace ${ofApp}, but QUORATE_ENDPOINTS names none: ${remedy}`, EXIT.usage);
 }
 
 /**

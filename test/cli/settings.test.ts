@@ -120,6 +120,15 @@ test("usage errors show the correct usage", () => {
   expect(quorate(["help", "member", "add"]).stdout).toMatch(/Usage: quorate member add[^]*--learner[^]*Examples:\n {2}quorate member add/);
 });
 
+test("a command for an app's data does not go to the default store while QUORATE_URL names the app", () => {
+  const both = { QUORATE_ENDPOINTS: "127.0.0.1:1", QUORATE_URL: "http://127.0.0.1:1/ns/shop" };
+  const stderrOf = (line: string, env = {}): string => quorate(line.split(" "), { ...both, ...env }).stderr;
+  expect(stderrOf("config publish shop a=1")).toMatch(/^Error: QUORATE_URL names the namespace shop, but QUORATE_ENDPOINTS/);
+  expect(stderrOf("put a 1 --endpoints 127.0.0.1:1")).toContain("cannot be reached");
+  expect(stderrOf("put a 1", { QUORATE_ENDPOINTS: "http://127.0.0.1:1/ns/default" })).toContain("cannot be reached");
+  expect(stderrOf("member list")).toContain("cannot be reached");
+});
+
 test("user add takes the password from its variable, and a failed login names only the member", () => {
   const variables = { QUORATE_USER: "root", QUORATE_PASSWORD: "secret", QUORATE_ENDPOINTS: "127.0.0.1:1" };
   for (const command of ["user add root:secret", "token create --allow kv:a:read"])
