@@ -110,12 +110,16 @@ export function globalOptions(): Option[] {
   return [...options, ...WITHOUT_EFFECT.map((flags) => new Option(flags).hideHelp())];
 }
 
-/** Reads the settings. @throws CommandError for an invalid value, with the name of its flag or variable */
+/**
+ * Reads the settings.
+ * @param defaultEndpoint for a command that knows its store without a setting, so that no variable can contradict it
+ * @throws CommandError for an invalid value, with the name of its flag or variable
+ */
 export function readClientSettings(
   flags: GivenSettings,
   environment: Readonly<Record<string, string | undefined>>,
   context: ContextValues = NO_CONTEXT,
-  defaultEndpoint: string = DEFAULT_ENDPOINT,
+  defaultEndpoint?: string,
 ): ClientSettings {
   /** The values of a setting, by precedence. */
   const valuesOf = (name: Name): SettingValue[] => {
@@ -156,7 +160,7 @@ export function readClientSettings(
   // QUORATE_URL belongs with QUORATE_TOKEN. A context or other credentials may be meant for another store, and must not go there.
   const hasOwnSettings = context !== NO_CONTEXT || [text("user"), text("tokenFile"), flags.token, cert].some((one) => one !== undefined);
   const ofApp = hasOwnSettings || text("endpoints") !== undefined ? undefined : readAppUrls(environment);
-  const endpoints = (text("endpoints") ?? ofApp ?? defaultEndpoint)
+  const endpoints = (text("endpoints") ?? ofApp ?? defaultEndpoint ?? DEFAULT_ENDPOINT)
     .split(",")
     .map((one) => one.trim())
     .filter((one) => one !== "");
@@ -164,7 +168,7 @@ export function readClientSettings(
     refuse("endpoints", "http://HOST:PORT, HOST:PORT or unix://PATH, separated by commas");
   // The current context is as implicit as the default address.
   const isNamed = text("endpoints") !== undefined && (text("context") !== undefined || valuesOf("endpoints")[0]!.rank < CONTEXT_RANK);
-  if (!isNamed && ofApp === undefined) refuseOtherAddress(environment, endpoints, secure);
+  if (!isNamed && ofApp === undefined && defaultEndpoint === undefined) refuseOtherAddress(environment, endpoints, secure);
   const { login, ...chosen } = chooseCredentials({
     user: valuesOf("user"),
     password: valuesOf("password"),

@@ -2,7 +2,7 @@
 import { mkdtempSync, readdirSync, writeFileSync } from "node:fs";
 import { type Server, createServer } from "node:net";
 import { join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { addUsers } from "../auth/users.ts";
 import { freePorts } from "../helpers/free-port.ts";
 import { type CommandResult, runCommand } from "../helpers/run-command.ts";
@@ -72,6 +72,14 @@ test("reports what is using the configured addresses", async () => {
     process.platform === "linux" ? [`in use by a member (process ${right.pid})`, `process ${process.pid}`] : ["in use", "in use"];
   expect(stdout).toContain(`address ${new URL(right.url).host}: ${mine}`);
   expect(stdout).toMatch(new RegExp(`address 127.0.0.1:${taken}: .*${other}.* --listen-metrics-urls`));
+});
+
+test("checks the member of this machine, although its shell is set up for etcdctl", async () => {
+  const variables = { QUORATE_DATA_DIR: right.dataDir, QUORATE_LISTEN_CLIENT_URLS: right.url, ETCDCTL_ENDPOINTS: right.url };
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(name, value);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { stdout, stderr } = await runCommand(process.execPath, [QUORATE_SCRIPT, "doctor"]);
+  expect(stdout, stderr).toContain(`ok      member ${right.url}`);
 });
 
 test("explains a lost quorum in one sentence, and what still works", async () => {

@@ -129,6 +129,11 @@ test("a command for an app's data does not go to the default store while QUORATE
   expect(stderrOf("member list")).toContain("cannot be reached");
 });
 
+test("token narrow needs no store, whatever the variables name", () => {
+  const variables = { QUORATE_URL: "http://127.0.0.1:1/ns/shop", QUORATE_USER: "root" };
+  expect(quorate(["token", "narrow", "t", "--ttl", "soon"], variables).stderr).toContain('--ttl is "soon"');
+});
+
 test("user add takes the password from its variable, and a failed login names only the member", () => {
   const variables = { QUORATE_USER: "root", QUORATE_PASSWORD: "secret", QUORATE_ENDPOINTS: "127.0.0.1:1" };
   for (const command of ["user add root:secret", "token create --allow kv:a:read"])

@@ -6,11 +6,12 @@ import { revocationOf, throwUnlessEnded } from "../../../../client/tokens/tokens
 import { QuorateError, isQuorateError } from "../../../../core/errors.ts";
 import { attenuate, isScopedToken } from "../../../../core/tokens/scoped-token.ts";
 import { withUnit } from "../../../../core/recipes/durations.ts";
-import { durationOf, newCommand, onCluster } from "../../client-command.ts";
+import { durationOf, newCommand, onCluster, outputSettingsOf, reportErrors } from "../../client-command.ts";
 import { listNamespaces, namespaceIn, namespaceSettings } from "../../../connection/namespaces.ts";
 import { Cluster } from "../../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { printError } from "../../../visible-text.ts";
+import { Printer } from "../../output/printer.ts";
 import { warnOfStoppedJobs } from "./stopped-jobs.ts";
 
 interface TokenFlags {
@@ -49,15 +50,18 @@ function narrow(): Command {
   command
     .option("--allow <ENTRY>", ALLOW, collect)
     .option("--ttl <DURATION>", "time until the token expires (default: that of the original token)");
-  return onCluster<TokenFlags>(command, async ({ print }, [token], { allow, ttl }) => {
-    const ms = ttl === undefined ? undefined : durationOf(ttl, "--ttl");
-    const exp = ms === undefined ? {} : { exp: Math.floor((Date.now() + ms) / 1000) };
-    const made = await attenuate(token!, { ...(allow === undefined ? {} : { allow }), ...exp }).catch((error: unknown) => {
-      if (error instanceof QuorateError) throw new CommandError(error.message, EXIT.usage);
-      throw error;
-    });
-    print.show({ simple: () => `${made}\n`, json: () => ({ token: made }) });
-  });
+  return command.action((token: string, { allow, ttl }: TokenFlags) =>
+    reportErrors(async () => {
+      const print = new Printer(outputSettingsOf(command));
+      const ms = ttl === undefined ? undefined : durationOf(ttl, "--ttl");
+      const exp = ms === undefined ? {} : { exp: Math.floor((Date.now() + ms) / 1000) };
+      const made = await attenuate(token, { ...(allow === undefined ? {} : { allow }), ...exp }).catch((error: unknown) => {
+        if (error instanceof QuorateError) throw new CommandError(error.message, EXIT.usage);
+        throw error;
+      });
+      print.show({ simple: () => `${made}\n`, json: () => ({ token: made }) });
+    }),
+  );
 }
 
 function revoke(): Command {

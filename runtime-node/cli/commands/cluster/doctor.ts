@@ -12,7 +12,7 @@ import { resolveAll, resolveSettings } from "../../../config/config.ts";
 import { configFileOf, inputsOf } from "../../../config/member-settings.ts";
 import { readConfigFile } from "../../../config/config-file.ts";
 import type { Settings } from "../../../config/settings.ts";
-import type { ClientSettings } from "../../../connection/client-settings.ts";
+import { type ClientSettings, DEFAULT_ENDPOINT } from "../../../connection/client-settings.ts";
 import { isListening, listenAddresses, peerAddresses } from "../../doctor/addresses.ts";
 import { judgeBackups } from "../../doctor/backups.ts";
 import { clocks } from "../../doctor/clocks.ts";
@@ -105,8 +105,8 @@ function connectionOf(command: Command): ClientSettings {
   if (member === undefined) return settingsOf(command);
   // A container may advertise a port of its host, which it cannot reach itself.
   const isNamed = command.opts<DoctorFlags>().configFile !== undefined;
-  const keepsDefault = !isNamed && endpointsOfMember(settingsOf(command), member).length > 0;
-  const connection = settingsOf(command, keepsDefault ? undefined : clientUrlsOf(member)[0]);
+  const keepsDefault = !isNamed && endpointsOfMember(settingsOf(command, DEFAULT_ENDPOINT), member).length > 0;
+  const connection = settingsOf(command, keepsDefault ? DEFAULT_ENDPOINT : clientUrlsOf(member)[0]);
   return withAuthorityOf(withJoinedMembers(connection, member), member);
 }
 
