@@ -247,6 +247,13 @@ describe("quorate token revoke, at the default store", () => {
   });
 });
 
+test("the default store revokes an ID in its namespaces too", async () => {
+  const [main, shop] = [stores["the default store"]!, stores["a namespace"]!];
+  const [given, other] = [await shop.give(), await shop.give()];
+  expect(await main.status("POST", "/v1/tokens/revoke", { body: { id: given.id } })).toBe(204);
+  expect([await shop.isValid(given), await shop.isValid(other)]).toEqual([false, true]);
+});
+
 test("quorate token revoke, at a namespace, does not claim to have revoked the token of an ID", async () => {
   const [main, shop] = [stores["the default store"]!, stores["a namespace"]!];
   const given = await main.give();

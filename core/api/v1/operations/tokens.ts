@@ -127,7 +127,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
   repeat: "none", // a repeat is harmless, and a full disk would refuse the record of the request
   summary: "Revokes a scoped token, and all derived from it.",
   description:
-    "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. The token that it is derived from stays valid. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there. If it is also the credential of the request, and has already expired or been revoked, the response is 401 with `ended: true`.",
+    "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. The token that it is derived from stays valid. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there, but the default store of a cluster revokes an ID in its namespaces too. If it is also the credential of the request, and has already expired or been revoked, the response is 401 with `ended: true`.",
   body: z.strictObject({
     token: z.string().optional(),
     keepParent: z.literal(true).optional().describe("Has no effect: the parent of a derived token always stays valid."), // clients of 0.10 send it
@@ -171,7 +171,7 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     }
     if (force) throw errBadField("force", "force: requires user");
     if ((token === undefined) === (id === undefined)) throw errBadField("token", "token: send either the token or its id, but not both");
-    if (id !== undefined) checkAdmin(services.member, caller);
+    if (id !== undefined) await checkManagesTokens(services, caller);
     const revoked = token === undefined ? { id: id!, exp: expiryIn(id!) } : await new TokenIssuer(services).identify(token);
     if (revoked === null) return empty(204);
     await addEntry(services, caller, revoked).catch(async (error: unknown) => {
@@ -179,9 +179,35 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     });
     member.audit?.record({ operation: "tokenRevoke", subject: pathOf(revoked) });
     await afterWrite(() => stopRevokedJobs(services));
+    if (id !== undefined) await afterWrite(() => revokeInNamespaces(services, revoked, user));
     return empty(204);
   },
 }));
+
+/**
+ * An ID does not say which store has issued its token, so the default store lists it in all that have issued any.
+ * @throws QuorateError with the names of the namespaces that have failed, after trying all
+ */
+async function revokeInNamespaces(services: V1Services, token: TokenRef & { readonly exp: number }, by: string): Promise<void> {
+  const issuers = (services.namespaceServices?.() ?? []).filter(({ member }) => member.store.auth.tokenKey !== null);
+  const failures = new Map<string | undefined, QuorateError>();
+  await Promise.all(
+    issuers.map(async (issuer) => {
+      try {
+        await revokeToken(contextAs(issuer, ROOT), token, token.exp, services.wallMs(), by);
+        await stopRevokedJobs(issuer);
+      } catch (error) {
+        if (!isQuorateError(error)) throw error;
+        failures.set(issuer.namespace, error);
+      }
+    }),
+  );
+  const [first] = failures.values();
+  if (first === undefined) return;
+  const places = [...failures].map(([name, { message }]) => `${name} (${message})`).join(", ");
+  const message = `the token may still be valid in ${places}: correct that, and repeat the request`;
+  throw new QuorateError(first.code, first.reason, message, first.details);
+}
 
 /**
  * The error for a token that cannot authenticate its own revocation. Only one that has ended gets 401, which clients take for success.
