@@ -141,6 +141,19 @@ test("names the jobs whose tokens no longer work, and the counters that went bac
   await expect.poll(problem, { timeout: 20_000 }).toEqual(expect.stringContaining("before a restore"));
 }, 60_000);
 
+test("gives a subscription a reset for the changes that it had not reported at the time of the backup", async () => {
+  const store = main.in("feed");
+  await store.json("PUT", "/v1/subscriptions/carts", { source: { prefix: "carts/" } });
+  await store.put("/quorate/restore/paused", "");
+  await store.put("carts/1", "unreported");
+  const file = await backup();
+  await admin("DELETE", "feed");
+  expect(await restore("feed", file)).toMatchObject({ code: 0 });
+  const range = { key: btoa("/quorate/queues/carts/"), range_end: btoa("/quorate/queues/carts0") };
+  const { kvs = [] } = await store.v3<{ kvs?: { value: string }[] }>("kv/range", range);
+  expect(kvs.map(({ value }) => JSON.parse(atob(value)) as unknown)).toMatchObject([{ type: "reset", subscription: "carts" }]);
+}, 60_000);
+
 test("quorate import keeps the order of a lock, and waits for the request rate", async () => {
   const leases = Array.from({ length: 30 }, (_, n) => 100 - n);
   for (const id of leases) await main.in("source").json("POST", `/v1/locks/L?id=${id}&ttl=1h&queue=true&wait=0s`);

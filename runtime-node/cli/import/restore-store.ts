@@ -5,9 +5,12 @@
 import { SIGNING_SECRET_KEY } from "../../../core/access/app-namespace.ts";
 import { PAUSED_KEY, RESTORE_PREFIX } from "../../../core/leader/restore-keys.ts";
 import type { RestoredJobs } from "../../../core/leader/restored-jobs.ts";
+import { type PendingMessage, bodyOf, groupOf, resetAt } from "../../../core/leader/subscription-messages.ts";
 import { encodeBase64 } from "../../../core/bytes/base64.ts";
 import { type Bytes, ZERO, fromUint8Array } from "../../../core/bytes/bytes.ts";
 import { isReason } from "../../../core/errors.ts";
+import { SUBSCRIPTIONS, subscriptionIn } from "../../../core/recipes/push/subscription.ts";
+import { prepareEnqueue } from "../../../core/recipes/queues/queue-add.ts";
 import { deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
 import { withRetries } from "../../../core/recipes/retry.ts";
 import { type KeyValue, NO_LEASE } from "../../../core/store/command.ts";
@@ -61,7 +64,7 @@ const isIgnored = (key: string): boolean => key === SIGNING_SECRET_KEY;
  */
 export async function planRestore(cluster: Cluster, saved: SavedState): Promise<RestorePlan> {
   const client = cluster.client();
-  const { revision } = await retried(client, () => client.store.range(readOf(oneKey(ZERO), { keysOnly: true })));
+  const revision = await revisionOf(client);
   const [missing, changed, added]: [Bytes[], Bytes[], Bytes[]] = [[], [], []];
   const [savedOrdered, currentOrdered]: [KeyValue[], KeyValue[]] = [[], []];
   const needsOrder = ({ key, lease }: ReadVersion): boolean => isOrdered(key, lease) && !isKept(key);
@@ -139,6 +142,10 @@ export async function hasHistory(cluster: Cluster, revision: number): Promise<bo
 
 const retried = <T>(client: Client, request: () => Promise<T>): Promise<T> => patiently(() => withRetries(client, request));
 
+async function revisionOf(client: Client): Promise<number> {
+  return (await retried(client, () => client.store.range(readOf(oneKey(ZERO), { keysOnly: true })))).revision;
+}
+
 async function* keysOf(client: Client): AsyncGenerator<KeyValue, void, void> {
   for (let key = ZERO; ;) {
     const request = readOf({ key, end: ZERO }, { limit: PAGE });
@@ -211,6 +218,26 @@ export async function applyRestore(
   await remove(plan.deletions);
   await putEntries(cluster, pairsOf(saved, writtenBy(plan)), onDone, leases);
   await remove(plan.lastDeletions);
+}
+
+/**
+ * Adds a `reset` to the queue of each subscription in the saved state, as after the restore of a cluster. Its cursor cannot say what is
+ * missing: the changes that it had not reported at the time of the backup have no history here, or their messages were just deleted.
+ * @throws QuorateError
+ */
+export async function resetSubscriptions(cluster: Cluster, saved: SavedState): Promise<void> {
+  const client = cluster.client();
+  let reset: PendingMessage | undefined;
+  for (const version of saved.newest(SUBSCRIPTIONS.key)) {
+    if (version.key >= SUBSCRIPTIONS.end) break;
+    const subscription = subscriptionIn({ ...version, value: valueOf(version) });
+    if (subscription === undefined) continue;
+    const { name, queue } = subscription;
+    reset ??= resetAt(await revisionOf(client));
+    // This may exceed the maximum length of the queue, because a full queue is the usual reason for unreported changes.
+    const add = prepareEnqueue({ queue, body: bodyOf(name, reset, Infinity), group: groupOf(name, reset) }, client.host.clockMs());
+    await retried(client, () => client.store.txn(txnOf([], [add])));
+  }
 }
 
 function* pairsOf(saved: SavedState, wanted: ReadonlySet<Bytes>): Generator<OrderedPair, void, void> {

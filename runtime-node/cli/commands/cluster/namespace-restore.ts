@@ -26,6 +26,7 @@ import {
   hasHistory,
   planRestore,
   prepareJobs,
+  resetSubscriptions,
   writtenBy,
 } from "../../import/restore-store.ts";
 import type { SavedState } from "../../../snapshot/saved-state.ts";
@@ -151,6 +152,7 @@ async function restore(restoring: Restore): Promise<void> {
     printNotices(saved, plan, isCreated);
     if (changed.length + added.length > 0) await printHistory(target, plan);
     await restoreUsers(restoring);
+    await resetSubscriptions(target, saved);
     if (isCreated) await applyLimits(restoring);
     await restoreAuthentication(restoring);
   } catch (error) {
