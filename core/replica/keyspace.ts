@@ -2,7 +2,7 @@
  * One keyspace on one member: a store with its own revisions, leases, users, quota, alarms, compaction and counters. The default store and
  * every namespace are instances of this class. They share the cluster's log, clock, leader and read barrier.
  */
-import { errUnsupported, isQuorateError } from "../errors.ts";
+import { errUnsupported, isQuorateError, isReason } from "../errors.ts";
 import type { Term } from "../raft/types.ts";
 import type { Applied, CommandBody, LeaseId, ResultOf, StoreCommand } from "../store/command.ts";
 import { errNamespaceClosed, errNamespaceGone } from "../store/namespace-registry.ts";
@@ -62,6 +62,8 @@ export interface KeyspaceHost
   readonly creating: <T>(name: string, send: () => Promise<T>) => Promise<T>;
   /** See `StateMachine.isClosed`. */
   readonly isClosed: (name: string) => boolean;
+  /** See `NamespaceRegistry.floorOf`. */
+  readonly floorOf: (name: string) => number;
 }
 
 export interface KeyspaceOptions extends Pick<ReplicaOptions, "deadlines" | "onCommit"> {
@@ -212,14 +214,28 @@ export class Keyspace extends ForwardingCluster implements Member {
   }
 
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    const { cluster, untilUpgraded, creating } = this.#host;
+    const { cluster, untilUpgraded, creating, floorOf } = this.#host;
     if (this.isDefault) return cluster.propose(body, attributes);
     const { name, generation } = this;
     if (this.#isDropped) return Promise.reject(errNamespaceGone(name));
     const command = { kind: "namespace", name, ...(generation > 0 && { generation }), command: body as StoreCommand } as const;
     const propose = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
-    const send = () => (this.exists ? propose() : creating(name, propose));
+    const create = () => (floorOf(name) === 0 ? propose() : this.#createAtFloor().then(propose));
+    const send = () => (this.exists ? propose() : creating(name, create));
     return this.store.rules < NAMESPACE_STATE_VERSION ? untilUpgraded().then(send) : send();
+  }
+
+  /** The first command would create the namespace at revision 1, and so repeat the fencing tokens of one that a restore has lost. */
+  async #createAtFloor(): Promise<void> {
+    await this.readBarrier(); // the first leader after a restore raises the floor
+    const { name } = this;
+    const change = { op: "create", name, limits: {}, minRevision: this.#host.floorOf(name) } as const;
+    if (!this.exists) {
+      await this.#host.cluster.propose({ kind: "namespaceChange", change }).catch((error: unknown) => {
+        if (!isReason(error, "exists")) throw error;
+      });
+    }
+    this.#checkCurrent();
   }
 
   keepAlive(id: LeaseId, signal?: AbortSignal, checkCredentials?: CredentialCheck): Promise<number> {

@@ -262,6 +262,7 @@ export class Replica implements Member {
       untilUpgraded: () => this.#untilVersion(NAMESPACE_STATE_VERSION, FORWARD_MS_MAX, errNotUpgraded),
       creating: (name, send) => this.#create(name, send),
       isClosed: (name) => this.#store.isClosed(name),
+      floorOf: (name) => this.#store.state.registry.floorOf(name),
     };
   }
 
@@ -316,8 +317,10 @@ export class Replica implements Member {
   /** Creates, limits or deletes a namespace. The caller checks the permission. @throws QuorateError */
   async changeNamespace(change: NamespaceChange): Promise<NamespaceResult> {
     await this.#untilVersion(TENANT_STATE_VERSION, NEW_CLUSTER_MS, errNoNamespaceChanges);
-    const send = () => this.propose({ kind: "namespaceChange", change });
     const isNew = (change.op === "put" || change.op === "create") && this.existingNamespace(change.name) === undefined;
+    const floor = this.#store.state.registry.floorOf(change.name);
+    const atFloor = isNew && floor > (change.minRevision ?? 0) ? { ...change, minRevision: floor } : change;
+    const send = () => this.propose({ kind: "namespaceChange", change: atFloor });
     return (await (isNew ? this.#create(change.name, send) : send())).result;
   }
 

@@ -7,6 +7,7 @@ import { finishHash, hashBytes } from "./mvcc/version.ts";
 import type { NamespaceChange } from "./namespace-change.ts";
 import { LIMIT_NAMES, NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
 import { type RevisionRaise, raised } from "./snapshot/restored-revision.ts";
+import { TENANT_STATE_VERSION } from "./state-machine-version.ts";
 
 export interface NamespaceRecord {
   readonly name: string;
@@ -22,6 +23,12 @@ export interface NamespaceRecord {
 }
 
 const UNRECORDED = { generation: 0, sinceMs: null, nextRevision: 0, hadAuth: false, limits: NO_LIMITS } as const;
+
+/**
+ * The record that stands for all names without one. A restore adds it, because any of them may have been used after the backup. It does not
+ * affect how a command is applied: the member that proposes a creation passes its `nextRevision` as `minRevision`.
+ */
+const OTHER_NAMES = "*";
 
 /**
  * The revision at which the successor of a deleted namespace begins, with everything before it compacted. One revision is skipped, so that
@@ -40,6 +47,11 @@ export class NamespaceRegistry {
 
   get(name: string): NamespaceRecord {
     return this.#records.get(name) ?? { name, ...UNRECORDED };
+  }
+
+  /** The revision at which a name without a record has to begin since a restore. Otherwise 0. */
+  floorOf(name: string): number {
+    return this.#records.has(name) ? 0 : (this.#records.get(OTHER_NAMES)?.nextRevision ?? 0);
   }
 
   update(name: string, changed: Partial<NamespaceRecord>): void {
@@ -68,6 +80,12 @@ export const registryHash = (records: readonly NamespaceRecord[] = []): number =
 function recordHash({ name, generation, sinceMs, nextRevision, hadAuth, limits }: NamespaceRecord): number {
   const fields = [name, generation, sinceMs, nextRevision, hadAuth, ...LIMIT_NAMES.map((limit) => limits[limit])];
   return finishHash(hashBytes(0x165667b1, JSON.stringify(fields)));
+}
+
+/** The records of a default store that is about to be restored, including that of `OTHER_NAMES` if revisions are raised. */
+export function recordsToRaise(records: readonly NamespaceRecord[], rules: number, raise: RevisionRaise): readonly NamespaceRecord[] {
+  const isNeeded = rules >= TENANT_STATE_VERSION && raised(1, raise) > 1 && !records.some(({ name }) => name === OTHER_NAMES);
+  return isNeeded ? [...records, { ...UNRECORDED, name: OTHER_NAMES, nextRevision: 1 }] : records;
 }
 
 /** The records for a restored cluster whose revisions are raised. A deleted name may have been used again after the backup. */

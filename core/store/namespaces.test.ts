@@ -5,6 +5,7 @@ import { ascii } from "../bytes/bytes.ts";
 import { oneKey, readOf } from "../recipes/requests.ts";
 import type { StoreCommand } from "./command.ts";
 import type { NamespaceChange } from "./namespace-change.ts";
+import { recordsToRaise } from "./namespace-registry.ts";
 import { StateMachine } from "./state-machine.ts";
 
 class Log {
@@ -173,6 +174,22 @@ test("raising the revisions of a restored cluster includes deleted names, which 
   log.change({ op: "delete", name: "a" });
   log.state.raiseRevision(log.state.revision + 1_000);
   expect(log.apply("a", put("k"), 1)).toMatchObject({ revision: 1_005 });
+});
+
+test("the floor of a restore applies only through minRevision, whether or not a member has loaded the namespace", () => {
+  const [idle, busy] = [new Log(8), new Log(8)];
+  for (const { state } of [idle, busy]) {
+    state.state.registry.load(recordsToRaise([], state.rules, { bump: 1_000 }));
+    state.raiseRevisions({ bump: 1_000 });
+  }
+  const loaded = ["created", "written"].map((name) => busy.state.namespace(name));
+  for (const log of [idle, busy]) {
+    log.change({ op: "create", name: "created", limits: {}, minRevision: log.state.state.registry.floorOf("created") });
+    // As a member of 0.10 proposes and applies it.
+    expect(log.apply("written", put("k"))).toMatchObject({ revision: 2 });
+  }
+  expect(busy.state.namespace("created")).toBe(loaded[0]);
+  expect([loaded[0]!.revision, busy.state.hash()]).toEqual([1_001, idle.state.hash()]);
 });
 
 test("the command raise has the same result on a member that is being read", () => {

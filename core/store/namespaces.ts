@@ -43,6 +43,11 @@ export class Namespaces<S extends NamespaceStore> {
     return store?.appliedIndex === 0 ? undefined : store;
   }
 
+  /** The store of a namespace, if it is loaded. */
+  loaded(name: string): S | undefined {
+    return this.#stores.get(name);
+  }
+
   /** Returns a store, creating it if necessary. */
   get(name: string): S {
     const known = this.#stores.get(name);

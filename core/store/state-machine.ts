@@ -123,7 +123,8 @@ export class StateMachine extends StoreReader {
   #emptyNamespace(name: string, options: StateMachineOptions): StateMachine {
     const { generation, nextRevision, limits } = this.state.registry.get(name);
     const store = new StateMachine(options, { name, generation, state: this.state });
-    if (nextRevision > 0) store.raiseRevision(nextRevision);
+    const first = nextRevision || this.state.registry.floorOf(name);
+    if (first > 0) store.raiseRevision(first);
     store.state.setLimits(limits);
     return store;
   }
@@ -188,12 +189,13 @@ export class StateMachine extends StoreReader {
   }
 
   #createNamespace(name: string, entry: EntryPosition, minRevision = 0): StateMachine {
-    // A reader of the empty store may have pinned its revision, which then cannot be raised.
-    if (minRevision > 0) this.#namespaces.forget(name);
-    const store = this.#namespaces.change(name);
-    if (minRevision > store.revision) store.raiseRevision(minRevision);
-    store.state.appliedIndex = entry.index;
+    const first = Math.max(1, minRevision, this.state.registry.get(name).nextRevision);
+    // Whether this member has loaded the empty store, and at which revision, must not affect the result.
+    if (this.#namespaces.loaded(name)?.revision !== first) this.#namespaces.forget(name);
     this.state.registry.update(name, { sinceMs: this.state.clockMs, nextRevision: 0, hadAuth: false });
+    const store = this.#namespaces.change(name);
+    if (first > store.revision) store.raiseRevision(first);
+    store.state.appliedIndex = entry.index;
     return store;
   }
 

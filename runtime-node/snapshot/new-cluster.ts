@@ -20,6 +20,7 @@ import { type MemberMeta, formatMemberMeta } from "../../core/replica/consensus-
 import type { Identity } from "../../core/replica/log-storage-port.ts";
 import { encodeCommand } from "../../core/store/command-codec.ts";
 import type { Command } from "../../core/store/command.ts";
+import { recordsToRaise } from "../../core/store/namespace-registry.ts";
 import { type RevisionRaise, raised } from "../../core/store/snapshot/restored-revision.ts";
 import type { SnapshotPosition, StateWriter } from "../../core/store/snapshot/snapshot.ts";
 import type { StateMachine } from "../../core/store/state-machine.ts";
@@ -52,7 +53,10 @@ export function resetForNewCluster(state: StateMachine, raise: RevisionRaise): R
   for (const store of [state, ...state.namespaces().map(([, within]) => within)]) {
     for (const alarm of [...store.alarms()]) store.apply({ kind: "alarm", action: "deactivate", alarm, time: store.clockMs }, entry);
   }
-  if (change.revisionAfter > change.revisionBefore) state.raiseRevisions(raise);
+  if (change.revisionAfter === change.revisionBefore) return change;
+  const { registry } = state.state;
+  registry.load(recordsToRaise(registry.all(), state.rules, raise));
+  state.raiseRevisions(raise);
   return change;
 }
 

@@ -5,6 +5,7 @@ import { AuthStore } from "../../core/store/auth/auth-store.ts";
 import type { ReadVersion } from "../../core/store/mvcc/version.ts";
 import type { NamespaceLimits } from "../../core/store/namespace-limits.ts";
 import { newestOf, startingAt, unpacked } from "../../core/store/packed-version.ts";
+import { recordsToRaise } from "../../core/store/namespace-registry.ts";
 import { type SavedRows, type SavedTotals, renewedSnapshot } from "../../core/store/snapshot/renewed-snapshot.ts";
 import type { RevisionRaise } from "../../core/store/snapshot/restored-revision.ts";
 import { writeSnapshot } from "../../core/store/snapshot/snapshot-writer.ts";
@@ -91,6 +92,9 @@ export function savedState(file: SavedFile, totals: SavedTotals, rows: () => Sav
       }));
     },
     snapshot: () => writeSnapshot(renewedSnapshot(totals, rows(), totals.header, { bump: 0 })),
-    renewed: (position, raise) => writeSnapshot(renewedSnapshot(totals, rows(), position, raise), true),
+    renewed(position, raise) {
+      const registry = recordsToRaise(totals.registry ?? [], totals.header.rules, raise);
+      return writeSnapshot(renewedSnapshot({ ...totals, registry }, rows(), position, raise), true);
+    },
   };
 }
