@@ -346,11 +346,6 @@ export class Replica implements Member {
     return this.#store.namespaces().map(([name]) => this.#keyspaces.get(name)!);
   }
 
-  /** See `StateMachine.highestRevision`. */
-  highestRevision(): number {
-    return this.#store.highestRevision();
-  }
-
   /** The default keyspace and all loaded namespaces, including those that have only been read. */
   keyspaces(): Keyspace[] {
     return [...this.#keyspaces.values()];

@@ -19,7 +19,7 @@ export interface BackupName {
   /** In hexadecimal digits, as is the series. */
   readonly cluster: string;
   readonly series: string;
-  /** The highest of all stores. Before 0.11, that of the default store. */
+  /** Of the default store. A leader of 0.10 would take a higher one for a loss of data, and begin another series. */
   readonly revision: number;
   /** The `revision` of the state from which the cluster was created, unless it was restored before 0.11. */
   readonly restoredFrom?: number | undefined;
@@ -79,7 +79,7 @@ export const hasDiverged = (backup: BackupName, other: BackupName): boolean =>
 /** Whether a series began after an earlier one had ended, and from its last state. Both are sorted newest first. */
 function continues(later: readonly StoredBackup[], earlier: readonly StoredBackup[]): boolean {
   const [first, last] = [later.at(-1)!, earlier[0]!];
-  // Writes to other stores than the busiest do not change the revision in a name, so it may fit several states.
+  // Writes to namespaces do not change the revision in a name, so it may fit several states.
   const isAmbiguous = earlier.some(({ revision, bytes }) => revision === last.revision && bytes !== last.bytes);
   const isLater = earlier.every(({ timeMs }) => timeMs <= first.timeMs);
   const { restoredFrom = first.revision - BUMP_MIN } = first;

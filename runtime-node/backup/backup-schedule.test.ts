@@ -72,7 +72,6 @@ class Members {
       memberId,
       store: this.state,
       status: () => ({ leaderId: this.leader }),
-      highestRevision: () => this.state.highestRevision(),
       readBarrier: () => undefined,
       snapshot: () => this.#snapshot(),
     };
@@ -288,7 +287,7 @@ test("an encrypted backup is verified without a private key", async () => {
   expect([files(), members.running.get("1")!.failures, members.openSnapshots]).toEqual([good, 2, 0]);
 });
 
-test("the revision in a name, and the totals of a backup, include the namespaces", async () => {
+test("a name has the revision of the default store, as 0.10 expects, and the totals of a backup include the namespaces", async () => {
   const members = new Members();
   const { state } = members;
   state.apply({ kind: "rules", rules: 8, time: 0 }, { index: 1, term: 1 });
@@ -296,7 +295,7 @@ test("the revision in a name, and the totals of a backup, include the namespaces
     state.apply({ kind: "namespace", name: "a", command: putOf(`k${index}`, "v") as StoreCommand, time: 0 }, { index, term: 1 });
   await members.running.get("1")!.tick();
   const [name] = readdirSync(dir);
-  expect(parseName(name!)).toMatchObject({ revision: 3 });
+  expect(parseName(name!)).toMatchObject({ revision: 1 });
   const shown = await withSavedState(join(dir, name!), { hashCheck: "ifThere" }, statusShown);
   expect(shown.json()).toMatchObject({ revision: 3, totalKey: 2 });
 });

@@ -26,9 +26,9 @@ const FIRST_POLL_MS = 500;
 const DISCARD_MS = 2_000;
 
 export interface ScheduleOptions {
-  readonly member: Pick<Replica, "clusterId" | "memberId" | "highestRevision" | "readBarrier" | "snapshot"> & {
+  readonly member: Pick<Replica, "clusterId" | "memberId" | "readBarrier" | "snapshot"> & {
     status(): { readonly leaderId: string };
-    readonly store: Pick<Replica["store"], "alarms">;
+    readonly store: Pick<Replica["store"], "revision" | "alarms">;
   };
   readonly storage: BackupStorage;
   /** Undefined: no encryption. */
@@ -164,7 +164,7 @@ export class BackupSchedule implements BackupStats {
       throw new QuorateError("dataLoss", "corrupt", "the alarm CORRUPT is active, and a damaged state must not replace good backups");
     await this.#checkSeries(earlier);
 
-    const [timeMs, revision] = [clock.wallMs(), member.highestRevision()];
+    const [timeMs, { revision }] = [clock.wallMs(), member.store];
     const name = formatName({ ...this.#record!, timeMs, revision, isEncrypted: newCipher !== undefined });
     if (earlier.some((one) => one.name === name))
       throw new QuorateError("alreadyExists", "exists", `${storage.locate(name)} already exists and is not overwritten`);
@@ -191,7 +191,7 @@ export class BackupSchedule implements BackupStats {
   async #checkSeries(earlier: readonly StoredBackup[]): Promise<void> {
     const { member, storage, log } = this.#options;
     const [newest] = seriesOf(earlier, this.#record!);
-    const hasGoneBack = newest !== undefined && newest.revision > member.highestRevision();
+    const hasGoneBack = newest !== undefined && newest.revision > member.store.revision;
     if (hasGoneBack) await this.#change({ series: newRecord(this.#cluster).series });
     const other = earlier.findLast((one) => one.cluster === this.#cluster);
     if (other === undefined || (newest !== undefined && !hasGoneBack)) return;

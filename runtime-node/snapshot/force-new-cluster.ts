@@ -122,7 +122,7 @@ export async function forceNewCluster(options: ForceNewClusterOptions): Promise<
   if (config === null || isAlone(config, memberId)) return { kind: "alone", clusterId: clusterIdBefore };
 
   await refuseSecondTime(dataPath);
-  const restoredFrom = state.highestRevision();
+  const restoredFrom = state.revision;
   const revision = resetForNewCluster(
     state,
     options.bumpRevision === undefined ? raiseByClock(Date.now()) : { bump: options.bumpRevision },

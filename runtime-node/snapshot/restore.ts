@@ -192,7 +192,7 @@ async function restoreInto(directory: string, saved: SavedState, self: NamedMemb
     snapshot: (position) => saved.renewed(position, inSnapshot),
     commands,
     proposedFloor,
-    restoredFrom: saved.highestRevision,
+    restoredFrom: saved.header.revision,
     fileSystem,
   });
   if (options.drill === true) await writeDrillFile(from);
