@@ -16,9 +16,9 @@ beforeAll(async () => {
 afterAll(() => server.close());
 
 test.each([
-  ["/v1/kv/k", "quorate-namespace"],
-  ["/v1/services/web", "accept, quorate-namespace"],
-])("the cacheable response of %s varies by namespace, even in the default one", async (path, vary) => {
+  ["/v1/kv/k", "authorization, quorate-namespace"],
+  ["/v1/services/web", "accept, authorization, quorate-namespace"],
+])("the cacheable response of %s varies by caller and namespace, even in the default one", async (path, vary) => {
   expect((await fetch(server.urls[0] + path)).headers.get("vary")).toBe(vary);
 });
 

@@ -325,7 +325,10 @@ describe("behaviour common to all v1 requests", () => {
     expect(put.headers.get("access-control-allow-headers")).toBeNull(); // only in the preflight response
     expect(put.headers.get("vary")).toBe("origin");
     const other = await ask("GET", "/v1/kv/cors", { headers: { origin: "https://evil.example" } });
-    expect([other.headers.get("access-control-allow-origin"), other.headers.get("vary")]).toEqual([null, "quorate-namespace, origin"]);
+    expect([other.headers.get("access-control-allow-origin"), other.headers.get("vary")]).toEqual([
+      null,
+      "authorization, quorate-namespace, origin",
+    ]);
     expect((await ask("GET", "/v1/watch?key=a")).headers.get("vary")).toBe("accept, origin");
     expect((await ask("POST", "/v3/kv/range", { body: { key: "AA==" } })).headers.get("vary")).toBeNull();
   });

@@ -36,6 +36,9 @@ import { scheduleSteps } from "../../../local-store/scheduled-steps.ts";
 import { ForwardedRequest, forwardToLeader, inOnePiece, isForLeader } from "./at-leader.ts";
 import { type LeaderMessage, type LeaderReply, isPermitRequest } from "./leader-messages.ts";
 
+/** The same URL serves every caller and namespace. nginx also caches the responses to requests with credentials, unless they say this. */
+const VARY = `authorization, ${NAMESPACE_HEADER}`;
+
 /** An operation, with everything that is the same for all its requests. */
 export interface Entry {
   readonly operation: Operation;
@@ -99,9 +102,7 @@ export class Dispatcher {
       else if (isDurable === true) headers[REPEATS] = "true";
     }
     if (request.serveSubrequest !== undefined) headers[CALLS] = "true";
-    // The same URL serves every namespace, so a cache must not give one the response of another.
-    if (headers["cache-control"] !== "no-store")
-      headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${NAMESPACE_HEADER}` : NAMESPACE_HEADER;
+    if (headers["cache-control"] !== "no-store") headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${VARY}` : VARY;
     if (request.method !== "HEAD" || typeof reply.body !== "string") return { ...reply, headers };
     const length = reply.status === 204 || reply.status === 304 ? {} : { "content-length": String(reply.body.length) };
     return { ...reply, headers: { ...headers, ...length }, body: EMPTY };
