@@ -91,6 +91,13 @@ describe("a wait whose headers have arrived", () => {
     expect((await lab.time.run(waiting)).values.a?.value).toBe(value);
   });
 
+  test("gets its reply in ASCII, because the stream has no charset", async () => {
+    const headers = { "quorate-early-headers": "true" };
+    const reply = await lab.time.run(lab.ask(lab.leader, "POST", "/v1/queues/q/take?wait=20s", { headers }));
+    await lab.time.run(other().queue("q").put("Zoë"));
+    expect(await lab.time.run(reply.text())).toContain("Zo\\u00eb");
+  });
+
   test("takes nothing after its client has left", async () => {
     const headers = { "quorate-early-headers": "true" };
     const reply = await lab.time.run(lab.ask(lab.leader, "POST", "/v1/queues/q/take?wait=20s", { headers }));

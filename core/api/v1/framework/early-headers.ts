@@ -4,9 +4,10 @@
  *
  * A reply that takes longer than a moment becomes the only event of a stream, which has heartbeats until then.
  */
-import { type Bytes, ascii } from "../../../bytes/bytes.ts";
+import { type Bytes, ascii, toUint8Array } from "../../../bytes/bytes.ts";
 import { type QuorateError, errBadField, isQuorateError } from "../../../errors.ts";
 import { FREE_BYTES } from "../../../flow/memory-budget.ts";
+import { asciiJson } from "../../../json/ascii-json.ts";
 import type { ApiReply, ApiRequest, ReplySink } from "../../http/exchange.ts";
 import { problemReply } from "../../http/problem.ts";
 import { SinkWriter } from "../../http/sink-writer.ts";
@@ -97,10 +98,12 @@ async function stream(services: Services, sink: ReplySink, pending: Promise<ApiR
 async function* eventOf({ status, headers, body }: ApiReply): AsyncGenerator<Bytes, void, void> {
   if (typeof body === "function") return yield* eventOf(problemReply(errBadField(EARLY_HEADERS, `${EARLY_HEADERS}: is not for streams`)));
   let start = `event: reply\ndata: {"status":${status},"headers":${JSON.stringify(headers)},"body":"`;
+  const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
   for await (const chunk of typeof body === "string" ? [body] : body) {
-    // Quotes and escapes are ASCII, so this works on a chunk that ends within a character.
-    yield (start + JSON.stringify(chunk).slice(1, -1)) as Bytes;
+    // A chunk may end within a character.
+    const text = decoder.decode(toUint8Array(chunk), { stream: true });
+    yield asciiJson(start + JSON.stringify(text).slice(1, -1));
     start = "";
   }
-  yield `${start}"}\n\n` as Bytes;
+  yield asciiJson(`${start}${decoder.decode()}"}\n\n`);
 }
