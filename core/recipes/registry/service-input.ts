@@ -39,7 +39,10 @@ export function checkService(sent: SentService): Value {
 export function withAddress(sent: SentService): ServiceInfo & Location {
   const { address = "", url, check } = sent;
   if (url === undefined && (typeof address !== "string" || address === "")) throw errBadField("address", "address: is required, or url");
-  if (url === undefined && address.includes("://")) throw errBadField("address", "address: must not be a URL: pass it as url instead");
+  if (url === undefined && address.includes("://")) {
+    const advice = /^https?:/i.test(address) ? "pass it as url instead" : "pass only its host, and scheme and port separately";
+    throw errBadField("address", `address: must not be a URL: ${advice}`);
+  }
   const endpoint = endpointOf({ ...sent, address });
   if ("problem" in endpoint) throw errBadField(endpoint.field, endpoint.problem);
   if (url === undefined) return { ...sent, address };

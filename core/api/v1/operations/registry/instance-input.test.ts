@@ -43,6 +43,7 @@ describe.each([
     [{ address: "10.0.0.07" }, "address: must be a host name or IP address"],
     [{ address: "/run/api.sock" }, "address: must be a host name or IP address"],
     [{ address: "https://api.test" }, "address: must not be a URL"],
+    [{ address: "redis://cache.test:6379" }, "address: must not be a URL: pass only its host, and scheme and port separately"],
     [{ address: "10.0.0.7:80", port: 80 }, "address: must not have a port"],
     [{ address: "10.0.0.7:80800" }, "port: must be from 1 to 65535"],
     [{ address: "10.0.0.7", port: 0 }, "port: must be"],
