@@ -21,6 +21,12 @@ test("slow checks give the same results in a thread, and the operation restarts 
   expect([await both(impatient(60_000)), runs]).toEqual([expected, 1 + 3]);
 });
 
+test("formats mean the same in the thread", async () => {
+  const urls = { additionalProperties: { format: "url" } };
+  const verdicts = await withSchemaCheck(impatient(60_000), (check) => [check(urls, "a", "http://api:8080"), check(urls, "b", "api")]);
+  expect(verdicts).toEqual([null, expect.stringContaining("url")]);
+});
+
 test("a number that JSON cannot write arrives in the thread as it is", async () => {
   const nulls = { additionalProperties: { type: "null" } };
   expect(await withSchemaCheck(impatient(60_000), (check) => check(nulls, "a", JSON.parse("1e999")))).toContain('"number" is invalid');

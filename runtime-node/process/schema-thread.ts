@@ -6,10 +6,11 @@ import { type SchemaHost, TooSlow, type Validation, type Verdict } from "../../c
 
 /** Mirrors `validate` in schema-checks.ts. The first message starts the timeout. */
 const VALIDATE = `
-const { parentPort, workerData: { library, schema, options, entry, checks } } = require("node:worker_threads");
+const { parentPort, workerData: { library, schema, options, formats, entry, checks } } = require("node:worker_threads");
 const { Validator } = require(library);
 parentPort.postMessage({});
-const validator = new Validator(schema, options);
+const tests = Object.fromEntries(formats.map(([name, pattern]) => [name, (text) => pattern.test(text)]));
+const validator = new Validator(schema, { ...options, formats: tests });
 const verdicts = [];
 for (const { instance, properties } of checks) {
   const error = validator.validateAt(instance, Object.assign(entry, { properties })).errors.at(-1);

@@ -11,6 +11,8 @@ test.each([
   [{ format: "time" }, "09:00:00"],
   [{ format: "hostname" }, "db.example.com."],
   [{ format: "url" }, "http://localhost:3000"],
+  [z.toJSONSchema(z.url()), "https://example.com/ü?ids[]={id}"],
+  [z.toJSONSchema(z.iso.duration()), "PT1H0.5S"],
   [{ multipleOf: 0.01 }, -19.99],
   [{ multipleOf: 0.01 }, 123_456_789_012.34],
   [{ properties: { constructor: { type: "string" } } }, {}],
@@ -19,6 +21,11 @@ test.each([
 });
 
 test.each([
+  [z.toJSONSchema(z.url()), "db-1.example.com", "uri"],
+  [{ format: "email" }, "ann", "email"],
+  [{ format: "hostname" }, "https://db-1", "hostname"],
+  [{ format: "time" }, "9am", "time"],
+  [{ format: "duration" }, "5m", "duration"],
   [{ multipleOf: 1e-8 }, 1.5e-8, "not a multiple"],
   [{ required: ["toString"] }, {}, "required"],
   [{ const: [] }, {}, "must be []"],

@@ -13,8 +13,17 @@ const INLINE_MS = 20;
 const OFF_THREAD_MS = 500;
 /** Added for each value of a publication. */
 const OFF_THREAD_MS_PER_VALUE = 2;
-/** In draft 2020-12, `format` is an annotation. */
-const OPTIONS: ValidationOptions = { defaultDraft: "2020-12", formatAssertions: false, retrievalURI: SCHEMA_URI };
+/** `format` is enforced, because it is the only rule that Zod writes for a URL. */
+const OPTIONS: ValidationOptions = { defaultDraft: "2020-12", formatAssertions: true, retrievalURI: SCHEMA_URI };
+const URL_FORMAT = /^[a-z][a-z\d+.-]*:\S/i;
+/** The validator's own rules for these refuse ordinary values, such as `http://localhost`, `09:00:00` and `PT1.5S`. */
+const FORMATS: Validation["formats"] = [
+  ["uri", URL_FORMAT],
+  ["url", URL_FORMAT],
+  ["hostname", /^[\w-]+(\.[\w-]+)*\.?$/],
+  ["time", /^([01]\d|2[0-3]):[0-5]\d(:[0-6]\d(\.\d+)?)?(z|[+-]\d\d(:?\d\d)?)?$/i],
+  ["duration", /^P(T?\d+([.,]\d+)?[YMWDHS])+$/],
+];
 const REFERENCE_OUTSIDE_DEFINITIONS = /"\$\w*[rR]ef":(?!"#\/(\$defs|definitions)\/)/;
 /** Names of settings that an error lists. */
 const LISTED_MAX = 20;
@@ -24,6 +33,8 @@ export interface Validation {
   /** All of the schema that references can lead to. */
   readonly schema: SchemaObject;
   readonly options: ValidationOptions;
+  /** Patterns instead of functions, which cannot be sent to a thread. */
+  readonly formats: readonly (readonly [name: string, pattern: RegExp])[];
   /** The part of `schema` that a key is checked against. It gets only the property of that key, because the validator visits all. */
   readonly entry: SchemaObject;
   /** Validated in order, up to the first invalid one. */
@@ -119,7 +130,7 @@ function validationOf(stored: unknown, values: readonly (readonly [key: string, 
     instance: { [key]: value },
     properties: Object.hasOwn(all, key) ? { [key]: all[key] } : {},
   }));
-  return { schema, options: OPTIONS, entry, checks };
+  return { schema, options: OPTIONS, formats: FORMATS, entry, checks };
 }
 
 /** Leaves out the properties of other keys, which the validator would index, unless a reference may lead to them. */
@@ -143,8 +154,9 @@ function withoutDialects({ $schema: _, ...schema }: SchemaObject): SchemaObject 
 }
 
 /** The validator interprets the schema instead of compiling it to code, so it also runs where `eval` is forbidden. */
-function validate({ schema, options, entry, checks }: Validation): Verdict[] {
-  const validator = new Validator(schema, options);
+function validate({ schema, options, formats, entry, checks }: Validation): Verdict[] {
+  const tests = Object.fromEntries(formats.map(([name, pattern]) => [name, (text: string) => pattern.test(text)]));
+  const validator = new Validator(schema, { ...options, formats: tests });
   const verdicts: Verdict[] = [];
   for (const { instance, properties } of checks) {
     const error = validator.validateAt(instance, Object.assign(entry, { properties }) as Schema).errors.at(-1);
