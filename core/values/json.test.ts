@@ -18,7 +18,7 @@ test.each<[string, unknown]>([
   ["toJSON, also of a Map", [new URL("http://a/"), Buffer.of(1), Object.assign(new Map(), { toJSON: () => [] })]],
   ["instances", new Account()],
   ["objects without a prototype, or of another realm", [Object.create(null), runInNewContext("({ a: [1] })")]],
-  ["floats", [0.1 + 0.2, 1e21, 2 ** 60, 5e-324]],
+  ["floats", [0.1 + 0.2, 1e21, 2 ** 60, 5e-324, Math.round(-0.2)]],
   ["deep values", JSON.parse(`${"[".repeat(200)}${"]".repeat(200)}`)],
 ])("writeJson() writes %s as JSON.stringify does", (_, value) => {
   expect(writeJson(value)).toBe(JSON.stringify(value));

@@ -1,6 +1,5 @@
 /** Converts between JSON and the values of a program, without changing them. To pass JSON on, see core/exact-json.ts. */
 import { errBadValue, isReason } from "../errors.ts";
-import { rawNumber } from "../exact-json.ts";
 import { quoteLongNumbers } from "./numbers.ts";
 
 /** Deeper values, and circular ones, are left to the replacer. */
@@ -33,7 +32,7 @@ export function writeJson(value: unknown): string {
 
 /** Whether a value consists of the types of JSON alone, apart from members that are undefined. */
 function isPlain(value: unknown, levels: number): boolean {
-  if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0);
+  if (typeof value === "number") return Number.isFinite(value);
   if (typeof value !== "object") return typeof value === "string" || typeof value === "boolean";
   if (value === null) return true;
   if (levels === 0 || "toJSON" in value) return false;
@@ -54,7 +53,7 @@ function checkPart(this: Readonly<Record<string, unknown>>, name: string, part: 
   // oxlint-disable-next-line no-restricted-globals -- it tests a type, and reads no clock
   const isInvalidDate = part === null && this[name] instanceof Date;
   const problem = isInvalidDate ? "an invalid Date: write null" : whyNotJson(part, Array.isArray(this));
-  if (problem === undefined) return Object.is(part, -0) ? rawNumber("-0") : part;
+  if (problem === undefined) return part;
   const what = name === "" ? "it" : `its ${Array.isArray(this) ? `item ${name}` : `member ${JSON.stringify(name)}`}`;
   throw errBadValue(`the value cannot be written as JSON, because ${what} is ${problem}`);
 }

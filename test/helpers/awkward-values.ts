@@ -94,7 +94,8 @@ const NOT_JSON: readonly ValueSample[] = [
 /** A value within a list. */
 export const valueSample: fc.Arbitrary<ValueSample> = fc
   .oneof<fc.Arbitrary<ValueSample>[]>(
-    jsonSample.map(({ value }) => ({ value })),
+    // Negative zero is written as 0.
+    jsonSample.map(({ value }) => ({ value: JSON.parse(JSON.stringify(value)) as unknown })),
     fc.constantFrom(...NOT_JSON),
   )
   .map((sample) => ({ ...sample, value: [sample.value] }));
