@@ -175,6 +175,15 @@ test("writes the variables for several projects, and says which one used another
   expect(output.match(/! .*/g)).toEqual([expect.stringMatching(/exported QUORATE_URL .* is replaced/), expect.stringContaining(orders)]);
 });
 
+test("sends its program's commands to the local store, also in the shell of another store's operator", async () => {
+  vi.stubEnv("QUORATE_ENDPOINTS", `http://127.0.0.1:${await freePort()}/ns/shop`);
+  vi.stubEnv("QUORATE_USER", "root");
+  vi.stubEnv("QUORATE_PASSWORD", "secret");
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { ended } = startDev(tempDir("dev"), await freePort(), "--", process.execPath, QUORATE_SCRIPT, "put", "a", "1");
+  expect(await ended).toEqual({ code: 0, output: expect.stringMatching(/^OK$/m) });
+});
+
 test("keeps the data until --reset, and runs once in each folder", async () => {
   const [folder, port] = [tempDir("dev"), await freePort()];
   writeFileSync(join(folder, ".env.local"), "OTHER=kept\n");

@@ -20,6 +20,8 @@ import { isWorkersFile } from "./wrangler-project.ts";
 const GRACE_MS = 5_000;
 /** How long due jobs wait for the app to start. */
 const APP_START_MS = 30_000;
+/** Commands prefer these to an app's variables, so a script that seeds the local store would write to the deployed one. */
+const OF_OTHER_STORE = /^QUORATE_(?:ENDPOINTS|USER|PASSWORD|TOKEN_FILE|CERT|KEY)$/;
 
 /** The flags of `quorate dev`. */
 export interface DevFlags {
@@ -74,7 +76,8 @@ export async function runDev(command: readonly string[], { url, out, reset }: De
     const notes = [...otherStoreNotes(variables.QUORATE_URL, earlier, command.length > 0), ...ownStoreNotes(files, command)];
     for (const line of notes) log(`! ${line}`);
     if (command.length > 0) {
-      const job = inBackground(command, { ...process.env, ...variables });
+      const inherited = Object.entries(process.env).filter(([name]) => !OF_OTHER_STORE.test(name));
+      const job = inBackground(command, { ...Object.fromEntries(inherited), ...variables });
       endings.push(job.ended);
       cleanup.defer(() => {
         job.send("SIGTERM");
