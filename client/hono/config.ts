@@ -1,12 +1,13 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { CacheTable } from "../cached/cache-table.ts";
+import { CacheTable, cacheKey } from "../cached/cache-table.ts";
 import { CachedRead } from "../cached/cached-read.ts";
 import { clientKey } from "../cached/client-key.ts";
 import { type Tagged, readIfChanged } from "../cached/conditional-read.ts";
 import { configRoute } from "../cached/config-route.ts";
 import type { ConfigSnapshot, Duration, StandardSchema } from "../tiny.ts";
 import { isConfigSchema } from "../config/config-schema.ts";
+import type { HttpStore } from "../transport/http-store.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
@@ -46,6 +47,14 @@ export interface ConfigOptions extends ReachOptions {
 interface KnownConfig {
   readonly published: Tagged<ConfigSnapshot>;
   readonly reading: Reading;
+}
+
+/**
+ * What any token has last read from one store. Each read starts from it, so that tokens share one copy, and a new token keeps the last valid
+ * values. A token gets it only through a read of its own, which the store has allowed.
+ */
+interface LastRead {
+  known?: KnownConfig;
 }
 
 /** The configuration in one store, as one token reads it. */
@@ -97,13 +106,18 @@ export function config(
     ? schemaReader(name, shape, { allowsDefaults })
     : defaultsReader(name, shape, { logsInvalid: onInvalid === undefined, allowsDefaults });
   const caches = new CacheTable<StoreConfig>();
+  const lastReads = new CacheTable<LastRead>();
   const isWaitFixed = options.timeout !== undefined;
 
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
     await host.stopPrerendering?.();
+    const open = (): StoreConfig => {
+      const last = lastReads.get(cacheKey((store as Partial<HttpStore>).origin ?? [store]), () => ({}));
+      return openConfig(name, reader, onInvalid, last);
+    };
     // The key leaves out `fetch`. An app may create one for each request, and must still have its values during an outage.
-    const { cache, received } = caches.get(await clientKey({ store, host }), () => openConfig(name, reader, onInvalid));
+    const { cache, received } = caches.get(await clientKey({ store, host }), open);
     const hasFallback = (): boolean => cache.value !== undefined || allowsDefaults;
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
@@ -118,7 +132,7 @@ export function config(
   };
 }
 
-function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"]): StoreConfig {
+function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"], last: LastRead): StoreConfig {
   let received: ConfigSnapshot["entries"] = new Map();
   const reportInvalid = (host: Host, key: string, { entries }: ConfigSnapshot): void => {
     if (onInvalid === undefined) return;
@@ -127,7 +141,8 @@ function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions
     host.background(reporting.catch(() => {})); // a Worker would cancel it after the response
   };
   const cache = new CachedRead<KnownConfig>({
-    async read(context, known, signal) {
+    async read(context, _own, signal) {
+      const { known } = last;
       const published = await readIfChanged(context, configRoute(context, name), known?.published, signal);
       received = published.content.entries;
       const isUnchanged = published.content === known?.published.content && known.reading.values !== undefined;
@@ -135,6 +150,7 @@ function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions
       for (const key of reading.invalidKeys) reportInvalid(context.host, key, published.content);
       return { published, reading };
     },
+    onRead: (known) => void (last.known = known),
     isRefusal: (error) => !isUnavailable(error),
   });
   return { cache, received: () => received };

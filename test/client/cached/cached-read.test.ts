@@ -210,3 +210,23 @@ test.each([
   );
   expect(await (await store.run(app.request("/"))).json()).toEqual([{ size: 1, key: "real" }, true]);
 });
+
+test("config keeps one copy of the values for all tokens that may read them, and so the last valid ones", async () => {
+  const web = serving.q.config("web");
+  const token = (await (serving.q.store as HttpStore).identity()).at(-1) as string;
+  const seen: object[] = [];
+  const settings = config((c) => c.env as Client, "web", { size: 1 });
+  const app = new Hono().get("/", settings, (c) => c.json(seen.push(c.var.config)));
+  const readWithNewToken = async (): Promise<number> => {
+    const own = await attenuate(token, { allow: ["config:web:read", `kv:${statuses.length}:read`] });
+    return (await store.run(Promise.resolve(app.request("/", {}, connect({ url: "http://store.test", fetch, platform, token: own })))))
+      .status;
+  };
+  await store.run(web.set("size", 2));
+  expect([await readWithNewToken(), await readWithNewToken(), statuses]).toEqual([200, 200, [200, 304]]);
+  expect(seen[1]).toBe(seen[0]);
+
+  await store.run(web.set("size", "large"));
+  await store.run(store.compact());
+  expect([await readWithNewToken(), seen[2]]).toEqual([200, { size: 2 }]);
+});
