@@ -241,7 +241,7 @@ const putSchema = operation("PUT", SCHEMA_PATH, () => ({
   group: GROUPS.config,
   summary: "Sets the JSON Schema of a configuration: an object with a property for each key.",
   description:
-    "From now on, each value is checked against the property of its key before it is published. Values that are already published stay. A schema is refused if it is not valid in draft 2020-12, restricts no key, or has a rule across keys such as `required`. `format` is not checked.",
+    "From now on, each value is checked against the property of its key before it is published. Values that are already published stay. A schema is refused if it is not valid in draft 2020-12, restricts no key, or has a rule across keys such as `required`.",
   params,
   body: objectField,
   replies: { 200: { description: "The schema is set.", schema: publishedOut } },
