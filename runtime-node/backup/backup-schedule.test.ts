@@ -214,6 +214,26 @@ test("a cluster whose disks were replaced by older copies keeps the later backup
   expect(revisions()).toEqual([22, 23, 24, 29, 30, 31]);
 });
 
+// Writes to namespaces leave the revision in the names unchanged, as no writes do.
+test("older copies of the disks are also recognised at the same revision, but a backup that only a lost leader knew of is no sign", async () => {
+  const members = new Members();
+  await members.after(0);
+  const copies = new Map(members.disks);
+  nowMs += HOUR;
+  await members.running.get("1")!.tick();
+  members.running.delete("1");
+  members.leader = "2";
+  for (let hour = 0; hour < 3; hour++) await members.after(HOUR);
+  const good = files();
+  expect(good.length).toBe(3);
+
+  for (const [id, record] of copies) members.disks.set(id, record);
+  for (const id of copies.keys()) members.start(id);
+  for (let hour = 0; hour < 4; hour++) await members.after(HOUR);
+  expect(files().slice(0, -3)).toEqual(good);
+  await expect(withPlainBackup(dir, {}, () => {})).rejects.toThrow(join(dir, good[2]!));
+});
+
 test("a recovered cluster begins a series of its own at once, which a restore then chooses", async () => {
   const members = new Members();
   await members.hours(3);

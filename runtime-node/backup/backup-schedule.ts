@@ -190,8 +190,13 @@ export class BackupSchedule implements BackupStats {
   /** Protects the backups of a later state, which exist if the disks were lost, or were replaced by older copies. */
   async #checkSeries(earlier: readonly StoredBackup[]): Promise<void> {
     const { member, storage, log } = this.#options;
-    const [newest] = seriesOf(earlier, this.#record!);
-    const hasGoneBack = newest !== undefined && newest.revision > member.store.revision;
+    const [record, { revision }] = [this.#record!, member.store];
+    const series = seriesOf(earlier, record);
+    const [newest] = series;
+    // Writes to namespaces do not change the revision, but an older copy also has an older record. Each failed attempt may have left a
+    // file. `attempts` includes this one, which allows for a backup whose leader was lost before the others learned of it.
+    const unknown = series.filter((one) => one.revision === revision && one.timeMs > record.succeededMs);
+    const hasGoneBack = (newest !== undefined && newest.revision > revision) || unknown.length > record.attempts;
     if (hasGoneBack) await this.#change({ series: newRecord(this.#cluster).series });
     const other = earlier.findLast((one) => one.cluster === this.#cluster);
     if (other === undefined || (newest !== undefined && !hasGoneBack)) return;
