@@ -149,6 +149,8 @@ test("gives a subscription a reset for the changes that it had not reported at t
   const file = await backup();
   await admin("DELETE", "feed");
   expect(await restore("feed", file)).toMatchObject({ code: 0 });
+  // As after an interruption, which must not require --overwrite.
+  expect(await restore("feed", file)).toMatchObject({ code: 0 });
   const range = { key: btoa("/quorate/queues/carts/"), range_end: btoa("/quorate/queues/carts0") };
   const { kvs = [] } = await store.v3<{ kvs?: { value: string }[] }>("kv/range", range);
   expect(kvs.map(({ value }) => JSON.parse(atob(value)) as unknown)).toMatchObject([{ type: "reset", subscription: "carts" }]);

@@ -10,6 +10,7 @@ import { encodeBase64 } from "../../../core/bytes/base64.ts";
 import { type Bytes, ZERO, fromUint8Array } from "../../../core/bytes/bytes.ts";
 import { isReason } from "../../../core/errors.ts";
 import { SUBSCRIPTIONS, subscriptionIn } from "../../../core/recipes/push/subscription.ts";
+import { QUEUES_PREFIX } from "../../../core/recipes/push/target-keys.ts";
 import { prepareEnqueue } from "../../../core/recipes/queues/queue-add.ts";
 import { deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
 import { withRetries } from "../../../core/recipes/retry.ts";
@@ -35,7 +36,7 @@ export interface RestorePlan {
   readonly missing: readonly Bytes[];
   /** Keys with another value, lease, content type or place in a wait queue. */
   readonly changed: readonly Bytes[];
-  /** Keys that only the store has. */
+  /** Keys that only the store has, except for the resets of subscriptions. */
   readonly added: readonly Bytes[];
   /** Ordered keys that are added or must be created again, in the order in which to delete them before the writes. */
   readonly deletions: readonly Bytes[];
@@ -57,6 +58,9 @@ const DELETES_MAX = 100;
 const isKept = (key: Bytes): boolean => key.startsWith(REVOCATION_LIST.key) || key.startsWith(RESTORE_PREFIX);
 /** The secret in a backup may have been replaced after a leak, or belong to another app. */
 const isIgnored = (key: string): boolean => key === SIGNING_SECRET_KEY;
+/** `resetSubscriptions` writes it again, so one from an interrupted run is no newer data that needs `--overwrite`. */
+const isReset = ({ key, value }: KeyValue): boolean =>
+  key.startsWith(QUEUES_PREFIX) && value.startsWith('{"type":"reset","reason":"compacted","subscription":');
 
 /**
  * Compares all keys. Both sides are in byte order, so only the ordered keys and the names of differing keys are held in memory.
@@ -78,9 +82,11 @@ export async function planRestore(cluster: Cluster, saved: SavedState): Promise<
   const versions = plainVersions();
   let next = versions.next();
   let liveBytes = 0;
+  const resets = new Set<Bytes>();
   for await (const kv of keysOf(client)) {
     liveBytes += versionBytes(kv);
     if (isIgnored(kv.key)) continue;
+    if (isReset(kv)) resets.add(kv.key);
     if (needsOrder(kv)) {
       currentOrdered.push(kv);
       continue;
@@ -98,7 +104,7 @@ export async function planRestore(cluster: Cluster, saved: SavedState): Promise<
   const keys = {
     missing: [...missing, ...order.missing],
     changed: [...changed, ...order.changed],
-    added: [...added, ...order.added],
+    added: [...added, ...order.added].filter((key) => !resets.has(key)),
     deletions: [...order.deletions, ...added.filter((key) => created.has(key))],
     lastDeletions: added.filter((key) => !created.has(key)),
   };
