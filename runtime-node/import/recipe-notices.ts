@@ -10,7 +10,7 @@ const CONSEQUENCES: readonly (readonly [keys: RegExp, notice: string])[] = [
   [/^\/quorate\/sem\/([^/]+)\/admitted$/, "holders that exceed the lowered limit of a semaphore wait again"],
   [/^\/quorate\/queues\/([^/]+)\/f\//, "messages in flight cannot be acknowledged, and are delivered again after their deadline"],
   [/^\/quorate\/topics\/([^/]+)\/retention$/, "consumers of topics may be told of a gap although no event is missing"],
-  [/^\/quorate\/subscriptions\/([^/]+)$/, "subscriptions may skip changes from before the backup, and report restored keys as changes"],
+  [/^\/quorate\/subscriptions\/([^/]+)$/, "subscriptions get a reset for unreported changes, and may report restored keys as changes"],
   [/^\/quorate\/counters\/([^/]+)/, "counters have their earlier values, so a sequence repeats the numbers that it gave out since"],
 ];
 

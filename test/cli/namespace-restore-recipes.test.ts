@@ -152,8 +152,13 @@ test("gives a subscription a reset for the changes that it had not reported at t
   // As after an interruption, which must not require --overwrite.
   expect(await restore("feed", file)).toMatchObject({ code: 0 });
   const range = { key: btoa("/quorate/queues/carts/"), range_end: btoa("/quorate/queues/carts0") };
-  const { kvs = [] } = await store.v3<{ kvs?: { value: string }[] }>("kv/range", range);
-  expect(kvs.map(({ value }) => JSON.parse(atob(value)) as unknown)).toMatchObject([{ type: "reset", subscription: "carts" }]);
+  const imported = main.in("imported-feed");
+  expect(await quorate("import", file, "--from-namespace", "feed", "--endpoints", imported.url, ...ROOT)).toMatchObject({ code: 0 });
+  for (const one of [store, imported]) {
+    const { kvs = [] } = await one.v3<{ kvs?: { value: string }[] }>("kv/range", range);
+    const messages = kvs.map(({ value }) => JSON.parse(atob(value)) as unknown);
+    expect(messages, one.url).toMatchObject([{ type: "reset", subscription: "carts" }]);
+  }
 }, 60_000);
 
 test("quorate import keeps the order of a lock, and waits for the request rate", async () => {

@@ -9,7 +9,7 @@ import { type PendingMessage, bodyOf, groupOf, resetAt } from "../../../core/lea
 import { encodeBase64 } from "../../../core/bytes/base64.ts";
 import { type Bytes, ZERO, fromUint8Array } from "../../../core/bytes/bytes.ts";
 import { isReason } from "../../../core/errors.ts";
-import { SUBSCRIPTIONS, subscriptionIn } from "../../../core/recipes/push/subscription.ts";
+import { SUBSCRIPTIONS, type Subscription, subscriptionIn } from "../../../core/recipes/push/subscription.ts";
 import { QUEUES_PREFIX } from "../../../core/recipes/push/target-keys.ts";
 import { prepareEnqueue } from "../../../core/recipes/queues/queue-add.ts";
 import { deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "../../../core/recipes/requests.ts";
@@ -226,19 +226,24 @@ export async function applyRestore(
   await remove(plan.lastDeletions);
 }
 
-/**
- * Adds a `reset` to the queue of each subscription in the saved state, as after the restore of a cluster. Its cursor cannot say what is
- * missing: the changes that it had not reported at the time of the backup have no history here, or their messages were just deleted.
- * @throws QuorateError
- */
-export async function resetSubscriptions(cluster: Cluster, saved: SavedState): Promise<void> {
-  const client = cluster.client();
-  let reset: PendingMessage | undefined;
+/** The subscriptions that a saved state declares. */
+export function* subscriptionsOf(saved: SavedState): Generator<Subscription, void, void> {
   for (const version of saved.newest(SUBSCRIPTIONS.key)) {
     if (version.key >= SUBSCRIPTIONS.end) break;
     const subscription = subscriptionIn({ ...version, value: valueOf(version) });
-    if (subscription === undefined) continue;
-    const { name, queue } = subscription;
+    if (subscription !== undefined) yield subscription;
+  }
+}
+
+/**
+ * Adds a `reset` to the queue of each subscription from a file, as after the restore of a cluster. Its cursor cannot say what is
+ * missing: the changes that it had not reported at the time of the backup have no history here, or their messages were just deleted.
+ * @throws QuorateError
+ */
+export async function resetSubscriptions(cluster: Cluster, subscriptions: Iterable<Subscription>): Promise<void> {
+  const client = cluster.client();
+  let reset: PendingMessage | undefined;
+  for (const { name, queue } of subscriptions) {
     reset ??= resetAt(await revisionOf(client));
     // This may exceed the maximum length of the queue, because a full queue is the usual reason for unreported changes.
     const add = prepareEnqueue({ queue, body: bodyOf(name, reset, Infinity), group: groupOf(name, reset) }, client.host.clockMs());

@@ -1,5 +1,6 @@
 /** What an import finds out about its source before it writes anything, and tells the user. */
 import { destinationIn, isJob } from "../../../core/leader/restored-jobs.ts";
+import { SUBSCRIPTIONS, type Subscription, subscriptionIn } from "../../../core/recipes/push/subscription.ts";
 import { bytesOf } from "../output/printer.ts";
 import { printError } from "../../visible-text.ts";
 import { numberIn } from "../../import/numbered-keys.ts";
@@ -22,6 +23,8 @@ export class SourceSurvey {
   hasJobs = false;
   /** What the imported push targets and health checks call. */
   readonly destinations = new Set<string>();
+  /** The imported subscriptions. */
+  readonly subscriptions: Subscription[] = [];
   readonly #keepsNames: boolean;
   #leasedKeys = 0;
   #unorderedKeys = 0;
@@ -51,6 +54,8 @@ export class SourceSurvey {
     this.hasJobs ||= isJob(key, value);
     const destination = destinationIn(key, value);
     if (destination !== undefined) this.destinations.add(destination);
+    const subscription = key.startsWith(SUBSCRIPTIONS.key) ? subscriptionIn({ key, value, modRevision: 0 }) : undefined;
+    if (subscription !== undefined) this.subscriptions.push(subscription);
   }
 
   /** Counts entries that will not be imported. */

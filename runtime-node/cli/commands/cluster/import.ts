@@ -20,6 +20,7 @@ import { type OrderedPair, putEntries } from "../../import/put-entries.ts";
 import { WITH_USERS, countsOf, putUsers, takesHashes } from "../../import/put-users.ts";
 import { FORMAT_NAMES, type Format, SEPARATOR, readSource } from "../../../import/read-source.ts";
 import { LEASE_STAYS, type LeftOut, type Pair, type Source, type Users } from "../../../import/source.ts";
+import { resetSubscriptions } from "../../import/restore-store.ts";
 import { SourceSurvey } from "../../import/source-survey.ts";
 import { sourceOf } from "../../../import/state-source.ts";
 import { printError } from "../../../visible-text.ts";
@@ -123,7 +124,7 @@ async function write(given: Source, name: string, cluster: Cluster, print: Print
   if (skipsTypes) survey.skip("content types", survey.typedKeys);
   survey.print();
   const source = skipsTypes ? withoutContentTypes(given) : given;
-  const { count, highestNumber, hasJobs, destinations } = survey;
+  const { count, highestNumber, hasJobs, destinations, subscriptions } = survey;
   const called = [...destinations].toSorted();
   if (flags.dryRun === true) {
     if (source.isNamed === true) for (const pair of pairsOf(source, flags)) print.write(utf8Encode(lineOf(pair)));
@@ -140,6 +141,8 @@ async function write(given: Source, name: string, cluster: Cluster, print: Print
       progress.add(put);
       revision = Math.max(revision, at);
     });
+    // An etcd runs no subscriptions, and cannot append to a queue.
+    if (subscriptions.length > 0 && (await patiently(() => cluster.servesV1()))) await resetSubscriptions(cluster, subscriptions);
   } catch (error) {
     console.error(`${progress.end()} of ${count} keys were written before the error. Run the same command again to retry.`);
     throw error;

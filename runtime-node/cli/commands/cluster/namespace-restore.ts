@@ -27,6 +27,7 @@ import {
   planRestore,
   prepareJobs,
   resetSubscriptions,
+  subscriptionsOf,
   writtenBy,
 } from "../../import/restore-store.ts";
 import type { SavedState } from "../../../snapshot/saved-state.ts";
@@ -152,7 +153,7 @@ async function restore(restoring: Restore): Promise<void> {
     printNotices(saved, plan, isCreated);
     if (changed.length + added.length > 0) await printHistory(target, plan);
     await restoreUsers(restoring);
-    await resetSubscriptions(target, saved);
+    await resetSubscriptions(target, subscriptionsOf(saved));
     if (isCreated) await applyLimits(restoring);
     await restoreAuthentication(restoring);
   } catch (error) {
