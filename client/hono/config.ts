@@ -10,6 +10,7 @@ import { isConfigSchema } from "../config/config-schema.ts";
 import type { HttpStore } from "../transport/http-store.ts";
 import { EMPTY } from "../../core/bytes/bytes.ts";
 import { utf8Decode } from "../../core/bytes/utf8.ts";
+import { isQuorateError } from "../../core/errors.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { errUnanswered, isUnavailable } from "../../core/recipes/retry.ts";
@@ -60,6 +61,8 @@ interface LastRead {
 /** The configuration in one store, as one token reads it. */
 interface StoreConfig {
   readonly cache: CachedRead<KnownConfig>;
+  /** The value of the cache, unless the store has refused the token since. An outage must not give it back. */
+  readonly known: () => KnownConfig | undefined;
   /** The values that have arrived last. The cache lacks them until the history of the invalid ones has been read too. */
   readonly received: () => ConfigSnapshot["entries"];
 }
@@ -112,17 +115,13 @@ export function config(
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
     await host.stopPrerendering?.();
-    const open = (): StoreConfig => {
-      const last = lastReads.get(cacheKey((store as Partial<HttpStore>).origin ?? [store]), () => ({}));
-      return openConfig(name, reader, onInvalid, last);
-    };
     // The key leaves out `fetch`. An app may create one for each request, and must still have its values during an outage.
-    const { cache, received } = caches.get(await clientKey({ store, host }), open);
-    const hasFallback = (): boolean => cache.value !== undefined || allowsDefaults;
+    const { cache, known, received } = caches.get(await clientKey({ store, host }), () => openConfig(name, reader, onInvalid, lastReads));
+    const hasFallback = (): boolean => known() !== undefined || allowsDefaults;
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
     if (!hasFallback()) throw errStoreUnavailable(refreshed.error ?? errUnanswered(host));
-    const reading = cache.value?.reading;
+    const reading = known()?.reading;
     const values = reading === undefined ? await reader.withDefaults(received()) : reading.values;
     const error = reading?.choice?.error;
     if (values === undefined) throw httpError(503, "no valid configuration is available; try again later", { cause: error });
@@ -132,8 +131,14 @@ export function config(
   };
 }
 
-function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions["onInvalid"], last: LastRead): StoreConfig {
+function openConfig(
+  name: string,
+  reader: ConfigReader,
+  onInvalid: ConfigOptions["onInvalid"],
+  lastReads: CacheTable<LastRead>,
+): StoreConfig {
   let received: ConfigSnapshot["entries"] = new Map();
+  let isDenied = false;
   const reportInvalid = (host: Host, key: string, { entries }: ConfigSnapshot): void => {
     if (onInvalid === undefined) return;
     const reporting = Promise.resolve(onInvalid(key, utf8Decode(entries.get(key)?.value ?? EMPTY)));
@@ -141,17 +146,24 @@ function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions
     host.background(reporting.catch(() => {})); // a Worker would cancel it after the response
   };
   const cache = new CachedRead<KnownConfig>({
-    async read(context, _own, signal) {
-      const { known } = last;
-      const published = await readIfChanged(context, configRoute(context, name), known?.published, signal);
+    async read(context, own, signal) {
+      const { origin = [context.store], givenFetch } = context.store as Partial<HttpStore>;
+      // Through another `fetch`, the same address can mean another namespace, whose values must not replace invalid ones here.
+      const last = lastReads.get(cacheKey([...origin, givenFetch]), () => ({}));
+      const known = last.known ?? own;
+      const published = await readIfChanged(context, configRoute(context, name), known?.published, signal).catch((error: unknown) => {
+        if (isQuorateError(error) && (error.code === "unauthenticated" || error.code === "permissionDenied"))
+          [isDenied, received] = [true, new Map()];
+        throw error;
+      });
       received = published.content.entries;
       const isUnchanged = published.content === known?.published.content && known.reading.values !== undefined;
       const reading = isUnchanged ? known.reading : await reader.read(context, published.content, { previous: known?.reading, signal });
       for (const key of reading.invalidKeys) reportInvalid(context.host, key, published.content);
-      return { published, reading };
+      return (last.known = { published, reading });
     },
-    onRead: (known) => void (last.known = known),
+    onRead: () => void (isDenied = false),
     isRefusal: (error) => !isUnavailable(error),
   });
-  return { cache, received: () => received };
+  return { cache, known: () => (isDenied && cache.valueRead === 0 ? undefined : cache.value), received: () => received };
 }

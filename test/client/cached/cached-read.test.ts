@@ -230,3 +230,37 @@ test("config keeps one copy of the values for all tokens that may read them, and
   await store.run(store.compact());
   expect([await readWithNewToken(), seen[2]]).toEqual([200, { size: 2 }]);
 });
+
+test("config does not fall back on the values of a token that the store has refused since", async () => {
+  const token = (await (serving.q.store as HttpStore).identity()).at(-1) as string;
+  const settings = config(connect({ url: "http://store.test", fetch, platform, token }), "web", { size: 1 }, { onError: "allow" });
+  const app = new Hono().get("/", settings, (c) => c.json(c.var.config.size)).onError((_, c) => c.json("refused"));
+  const readLater = async (): Promise<unknown> => {
+    await store.advance(120_000);
+    return (await store.run(Promise.resolve(app.request("/")))).json();
+  };
+  await store.run(serving.q.config("web").set("size", 2));
+  expect(await readLater()).toBe(2);
+  isRevoked = true;
+  expect(await readLater()).toBe("refused");
+  tripMs = 60_000;
+  expect(await readLater()).toBe(1);
+  [isRevoked, tripMs] = [false, 100];
+  expect(await readLater()).toBe(2);
+});
+
+test("config does not replace an invalid value by that of another store at the same address", async () => {
+  await using other = await startTestStore();
+  const settings = config((c) => c.env as Client, "web", { size: 1 }, { onError: "allow" });
+  const app = new Hono().get("/", settings, (c) => c.json(c.var.config.size));
+  const readFrom = async (from: TestStore, size: number | string): Promise<unknown> => {
+    const { q, network } = from.client();
+    await from.run(q.config("web").set("size", size));
+    const token = await attenuate((await (q.store as HttpStore).identity()).at(-1) as string, {
+      allow: ["config:web:read", `kv:${size}:read`],
+    });
+    const client = connect({ url: "http://store.test", fetch: (url, init) => network.fetch(url, init), platform, token });
+    return (await from.run(Promise.resolve(app.request("/", {}, client)))).json();
+  };
+  expect([await readFrom(store, 2), await readFrom(other, "large")]).toEqual([2, 1]);
+});
