@@ -33,7 +33,7 @@ test.each([
   ["QUORATE_DEFAULT_LISTEN_PEER_URLS", "listen-peer-urls", "peer-trusted-ca-file: ca.pem"],
 ])("%s does not bypass required certificates", (variable, setting, rule) => {
   const shipped = { [variable]: "http://0.0.0.0:1" };
-  expect(() => read(shipped, rule)).toThrow(`set ${setting}, for example to https://0.0.0.0:1`);
+  expect(() => read(shipped, rule)).toThrow(`no address in ${setting} has TLS: set it, for example to https://0.0.0.0:1`);
 });
 
 describe("data in the default directory", () => {
