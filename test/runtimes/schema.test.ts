@@ -9,9 +9,10 @@ const MODULE = join(import.meta.dirname, "..", "..", "runtime-node", "process", 
 test.for(["deno", "bun"] as const)("a value is checked against a schema in a thread on %s", async (name, { skip }) => {
   const host = runtime(name) ?? skip(`${name} is not installed`);
   const script = `import(${JSON.stringify(MODULE)}).then(async ({ validateOffThread }) => {
-    const checks = [{ instance: { a: 1 }, properties: {} }];
-    const verdictOf = (schema, msMax) => validateOffThread({ schema, options: {}, entry: schema, checks }, msMax);
-    for (const type of ["object", "string"]) console.log(String((await verdictOf({ type }, 60_000)).verdicts[0] === null));
+    const schema = { additionalProperties: { format: "digits" } };
+    const validation = { schema, options: { formatAssertions: true }, formats: [["digits", /^[0-9]+$/]], entry: schema };
+    const verdictOf = (a) => validateOffThread({ ...validation, checks: [{ instance: { a }, properties: {} }] }, 60_000);
+    for (const value of ["1", "one"]) console.log(String((await verdictOf(value)).verdicts[0] === null));
     process.exit();
   });`;
   const args = name === "deno" ? ["eval", script] : ["-e", script];
