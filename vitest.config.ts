@@ -10,6 +10,7 @@ import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type TestProjectInlineConfiguration, type ViteUserConfig, defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification, parseCLI } from "vitest/node";
+import { USING } from "./test/helpers/node-features.ts";
 import { WAIT_TIMEOUT_MS } from "./test/helpers/wait-timeout.ts";
 import { ProgressReporter } from "./test/progress-reporter.ts";
 import {
@@ -34,9 +35,6 @@ function isSelective(): boolean {
 const LONG_RUNNING = /\/test\/(console\/console\.|operations\/routine|pack\/pack\.|upgrade\/(rolling|stored-data)\.)/;
 
 const SETUP_FILES = ["measure-cpu", "stop-after-timeouts", "verify", "seed-properties"];
-
-/** Node has `using` and this class from version 24. */
-const PARSES_USING = "DisposableStack" in globalThis;
 
 /** Node's arguments to import a helper before the tests. */
 const preload = (helper: string): string[] => ["--import", new URL(`test/helpers/${helper}.ts`, import.meta.url).href];
@@ -66,7 +64,7 @@ export function configOf(suite: Suite | "all" | "node", { native = true } = {}):
       include: files.filter((file) => projectOf(file) === name),
       experimental: { viteModuleRunner: !native || name === "vite", nodeLoader: false },
       ...options,
-      execArgv: [...(PARSES_USING ? [] : preload("compile-using")), ...(options.execArgv ?? [])],
+      execArgv: [...(USING.isMissing ? preload("compile-using") : []), ...(options.execArgv ?? [])],
     },
   });
   return defineConfig({

@@ -1,5 +1,5 @@
 /**
- * Compiles `using` declarations in a process that is started with `--import` and this file, because Node 22 cannot parse them. A user's
+ * Compiles `using` declarations in a process that is started with `--import` and this file, where Node lacks `USING`. A user's
  * compiler does the same. Only tests are compiled, so that the product fails there as it would for a user who runs its sources.
  */
 import { readFileSync } from "node:fs";

@@ -26,6 +26,9 @@ export const ENV_PROXY = addedIn("22.21", "24.5");
 /** `tls.setDefaultCACertificates`. */
 export const DEFAULT_CA_SETTER = addedIn("22.19", "24.5");
 
+/** `using` declarations. Earlier versions of 24 parse them, but never dispose of a variable that a closure captures. */
+export const USING = addedIn("24.5");
+
 /** `navigator.locks`. */
 export const WEB_LOCKS = addedIn("24.5");
 
