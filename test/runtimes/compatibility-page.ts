@@ -59,7 +59,7 @@ Quorate needs Node.js 22.18+ or 24.3+. Some of these versions lack a feature of 
 - \`tls.setDefaultCACertificates\` needs Node.js 22.19 or 24.5. \`NODE_EXTRA_CA_CERTS\` works on all versions.
 - Running the store for browsers in a test needs Node.js 24.5, for Web Locks.
 - V8's Maglev compiler, with which the [performance](performance.md) was measured, needs Node.js 24.0.
-- Node.js 22 cannot parse \`using\` and \`await using\`. Compile such a program with TypeScript or a bundler, or release the resource in \`finally\`.
+- \`using\` and \`await using\` need Node.js 24.5. Earlier versions of 24 [never release a variable that a closure captures](https://github.com/nodejs/node/issues/58744). There and on 22, compile such a program with TypeScript or a bundler, or release the resource in \`finally\`.
 
 ## Deno
 
