@@ -29,6 +29,14 @@ describe.skipIf(chromiumProgram === undefined)("the console of a cluster (skippe
     return { leader, others, token };
   }
 
+  /** Waits for every script. The last one alone proves nothing, because the first view may import it. */
+  async function untilPreloaded(): Promise<void> {
+    await lab.page.waitForFunction(() => {
+      const parts = [...document.querySelectorAll<HTMLLinkElement>("link[rel=quorate-part], link[rel=modulepreload]")];
+      return parts.every(({ href }) => performance.getEntriesByName(href).length > 0);
+    });
+  }
+
   async function editKey(value: string): Promise<void> {
     await follow(lab.page, "Keys");
     await lab.page.locator('tr[data-key="a"]').getByRole("link").click();
@@ -38,7 +46,7 @@ describe.skipIf(chromiumProgram === undefined)("the console of a cluster (skippe
   test("opens every page, writes and signs out after it has lost the leader that served it", async () => {
     const { page } = lab;
     const { leader, others, token } = await openAtLeader();
-    await page.waitForFunction(() => performance.getEntriesByName([...document.querySelectorAll("link")].at(-1)!.href).length > 0);
+    await untilPreloaded();
     await lab.kill(leader);
     await lab.cluster.untilLeader(others);
     const links = page.getByRole("navigation", { name: "Pages" }).getByRole("link");
@@ -69,6 +77,7 @@ describe.skipIf(chromiumProgram === undefined)("the console of a cluster (skippe
 
   test("stays signed in through a rolling restart", async () => {
     const { leader, others, token } = await openAtLeader();
+    await untilPreloaded();
     for (const name of [...others, leader]) {
       await lab.cluster.restart(name);
       await lab.cluster.untilLeader();
