@@ -1,7 +1,8 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { CacheTable, cacheKey } from "../cached/cache-table.ts";
+import { cacheKey } from "../cached/cache-table.ts";
 import { CachedRead } from "../cached/cached-read.ts";
+import { ClientCaches } from "../cached/client-caches.ts";
 import { clientKey } from "../cached/client-key.ts";
 import { type Tagged, readIfChanged } from "../cached/conditional-read.ts";
 import { configRoute } from "../cached/config-route.ts";
@@ -71,7 +72,7 @@ interface StoreConfig {
  * Creates middleware that sets `c.var.config` to the output of a schema, such as a Zod object, for a configuration. While the
  * published value of a key is invalid, requests get its last valid one, and the reason is logged. `c.var.configStale` is true then, and if the values
  * may be older than `maxAge`. If no valid state is available, it responds with 503.
- * @param client clients with the same address and token share their values
+ * @param client clients with the same address, token and `fetch` share their values
  */
 export function config<T extends object>(
   client: ClientSource,
@@ -85,7 +86,7 @@ export function config<T extends object>(
  *
  * Each value is converted to the type of its default. The middleware polls instead of watching, because many serverless hosts freeze
  * between requests. Booleans are `true` or `false`, `yes` or `no`, `on` or `off`, `1` or `0`, in any case.
- * @param client clients with the same address and token share their values
+ * @param client clients with the same address, token and `fetch` share their values
  */
 export function config<T extends object>(
   client: ClientSource,
@@ -108,15 +109,15 @@ export function config(
   const reader = isConfigSchema(shape)
     ? schemaReader(name, shape, { allowsDefaults })
     : defaultsReader(name, shape, { logsInvalid: onInvalid === undefined, allowsDefaults });
-  const caches = new CacheTable<StoreConfig>();
-  const lastReads = new CacheTable<LastRead>();
+  const caches = new ClientCaches<StoreConfig>();
+  const lastReads = new ClientCaches<LastRead>();
   const isWaitFixed = options.timeout !== undefined;
 
   return async (c, next) => {
     const { store, host } = await clientFor(client, c);
     await host.stopPrerendering?.();
-    // The key leaves out `fetch`. An app may create one for each request, and must still have its values during an outage.
-    const { cache, known, received } = caches.get(await clientKey({ store, host }), () => openConfig(name, reader, onInvalid, lastReads));
+    const key = await clientKey({ store, host });
+    const { cache, known, received } = caches.get(store, key, () => openConfig(name, reader, onInvalid, lastReads));
     const hasFallback = (): boolean => known() !== undefined || allowsDefaults;
     const policy = { maxAgeMs, waitMs: storeTimeoutMs(options), isWaitFixed, backoffMs: hasFallback() ? maxAgeMs : 0 };
     const refreshed = await cache.refresh({ store, host }, policy);
@@ -135,7 +136,7 @@ function openConfig(
   name: string,
   reader: ConfigReader,
   onInvalid: ConfigOptions["onInvalid"],
-  lastReads: CacheTable<LastRead>,
+  lastReads: ClientCaches<LastRead>,
 ): StoreConfig {
   let received: ConfigSnapshot["entries"] = new Map();
   let isDenied = false;
@@ -147,9 +148,8 @@ function openConfig(
   };
   const cache = new CachedRead<KnownConfig>({
     async read(context, own, signal) {
-      const { origin = [context.store], givenFetch } = context.store as Partial<HttpStore>;
-      // Through another `fetch`, the same address can mean another namespace, whose values must not replace invalid ones here.
-      const last = lastReads.get(cacheKey([...origin, givenFetch]), () => ({}));
+      const { origin = [context.store] } = context.store as Partial<HttpStore>;
+      const last = lastReads.get(context.store, cacheKey(origin), () => ({}));
       const known = last.known ?? own;
       const published = await readIfChanged(context, configRoute(context, name), known?.published, signal).catch((error: unknown) => {
         if (isQuorateError(error) && (error.code === "unauthenticated" || error.code === "permissionDenied"))

@@ -1,16 +1,15 @@
 /** Shares the cache of a service between all clients with the same store and credentials. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { CacheTable, cacheKey } from "../cached/cache-table.ts";
+import { ClientCaches } from "../cached/client-caches.ts";
 import { clientKey } from "../cached/client-key.ts";
-import type { HttpStore } from "../transport/http-store.ts";
 import { ServiceCache } from "./service-cache.ts";
 
-const caches = /* @__PURE__ */ new CacheTable<ServiceCache>();
+const caches = /* @__PURE__ */ new ClientCaches<ServiceCache>();
 
 /** Returns the cache of a service. @throws the signal's reason; the error with which Next.js stops prerendering */
 export async function sharedCache(context: RecipeContext, name: string, signal: AbortSignal | undefined): Promise<ServiceCache> {
   const stopping = context.host.stopPrerendering?.();
   if (stopping !== undefined) await stopping;
   const key = await clientKey(context, signal);
-  return caches.get(key + cacheKey([(context.store as Partial<HttpStore>).givenFetch]) + name, () => new ServiceCache(name));
+  return caches.get(context.store, key + name, () => new ServiceCache(name));
 }

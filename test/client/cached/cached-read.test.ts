@@ -6,7 +6,7 @@ import { Config, type FullClient, attenuate, connect, text } from "../../../clie
 import { Client } from "../../../client/tiny.ts";
 import type { Platform } from "../../../client/host.ts";
 import { serviceFetch } from "../../../client/registry/service-fetch.ts";
-import type { HttpStore, Token } from "../../../client/transport/http-store.ts";
+import type { Fetch, HttpStore, Token } from "../../../client/transport/http-store.ts";
 import { config } from "../../../client/hono/config.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
 import { startTestStore } from "../../helpers/deployed-test-store.ts";
@@ -173,6 +173,34 @@ describe.each([
     await store.advance(subject.maxAgeMs);
     expect(await readWith(mayRead)).toBe("v1");
     expect(await readWith(mayNotRead)).not.toBe("v1");
+  });
+
+  test("a client gets no value that was read with the credentials of another `fetch`, even during an outage", async () => {
+    const mayRead = (await (serving.q.store as HttpStore).identity()).at(-1) as string;
+    const mayNotRead = await attenuate(mayRead, { allow: ["kv:a:read"] });
+    const readAs = (token: string): Promise<string> => {
+      const signed: Fetch = (url, init) => {
+        const headers = new Headers(init.headers);
+        headers.set("authorization", `Bearer ${token}`);
+        return fetch(url, { ...init, headers });
+      };
+      return store.run(read(connect({ url: "http://store.test", fetch: signed, platform })).catch(({ code }: { code: string }) => code));
+    };
+    expect([await readAs(mayRead), await readAs(mayNotRead)]).toEqual(["v1", "permissionDenied"]);
+    tripMs = 60_000;
+    expect(await readAs(mayNotRead)).not.toBe("v1");
+  });
+
+  test("a store that another `fetch` selects at the same address has its own value", async () => {
+    await using other = await startTestStore();
+    await write("other", other);
+    const readFrom = async (from: TestStore): Promise<string> => {
+      const { q, network } = from.client();
+      const headers = { authorization: `Bearer ${(await (q.store as HttpStore).identity()).at(-1) as string}` };
+      const selecting: Fetch = (url, init) => network.fetch(url, { ...init, headers });
+      return from.run(read(connect({ url: "http://store.test", fetch: selecting, platform })));
+    };
+    expect([await readFrom(store), await readFrom(other)]).toEqual(["v1", "other"]);
   });
 
   test("a new store at the same address is noticed, although it has the same revisions", async () => {
