@@ -11,6 +11,7 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Attempt, type StaleOptions, WatchSupervisor } from "../../core/recipes/watch-supervisor.ts";
+import type { HttpStore } from "../transport/http-store.ts";
 import type { Change, Entry, Keys, WatchStep } from "./keys.ts";
 import { type BadValue, type Decoded, logBadValue } from "./decode.ts";
 import { logRejection } from "../../core/recipes/callbacks.ts";
@@ -18,6 +19,8 @@ import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** The persisted state of a cache. A storage keeps it as it is, for example as JSON. */
 export interface SavedCache {
+  /** Addresses of the store. A client that has none of them ignores this state. */
+  urls: readonly string[];
   /** Revision as of which the entries are complete. */
   revision: number;
   /** All cached entries, with the bytes of their values. Decoded values would lose their classes in a storage. */
@@ -42,7 +45,7 @@ export interface CacheStorage {
 export interface NearCacheOptions extends StaleOptions {
   /** Where to save the cache. Default: it is not saved. */
   storage?: CacheStorage | undefined;
-  /** Name under which the cache is saved. Default: the prefix. */
+  /** Name under which the cache is saved. Users who share a storage each need their own. Default: the prefix. */
   name?: string | undefined;
   /** Called after each change of the cache. */
   onChange?: ((cache: NearCache<unknown>) => void) | undefined;
@@ -57,6 +60,7 @@ const SAVE_MS = 1_000;
 export class NearCache<T> implements AsyncDisposable {
   readonly #keys: Keys<Cached<T>, never>;
   readonly #host: RecipeContext["host"];
+  readonly #urls: readonly string[];
   readonly #options: NearCacheOptions;
   readonly #watch: WatchSupervisor;
   #entries = new Map<string, Entry<T>>();
@@ -74,13 +78,14 @@ export class NearCache<T> implements AsyncDisposable {
   #saveScheduledBy: AbortSignal | undefined;
 
   /** Creates a cache of these keys and starts to watch them. Await `ready` before the first read. */
-  constructor({ host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
+  constructor({ store, host }: RecipeContext, keys: Keys<T, never>, options: NearCacheOptions = {}) {
     refuseUnknown("nearCache", options, ["storage", "name", "onChange", "onStale", "onError"]);
     this.#keys = keys.withCodec<Cached<T>, never>((codec) => ({
       encode: (value) => codec.encode(value),
       decode: async (bytes) => ({ value: await codec.decode(bytes), bytes: options.storage && bytes }),
     }));
     this.#host = host;
+    this.#urls = (store as Partial<HttpStore>).urls ?? [""]; // a custom store has no address
     this.#options = options;
     const what = options.onError ? undefined : `the cache of ${JSON.stringify(keys.prefix)}`;
     this.#watch = new WatchSupervisor(host, what, (attempt) => this.#follow(attempt));
@@ -179,8 +184,8 @@ export class NearCache<T> implements AsyncDisposable {
 
   async #load(): Promise<void> {
     const saved = await this.#options.storage?.load(this.#name);
-    // Releases before 0.11 saved decoded values, whose types are lost.
-    if (saved?.encoded === undefined) return;
+    // Another store or namespace may have keys with the same prefix. Releases before 0.11 saved no addresses.
+    if (!saved?.urls?.some((url) => this.#urls.includes(url))) return;
     const entries = new Map<string, Entry<T>>();
     const { decode } = this.#keys.at("");
     // If the codec now refuses a value, nothing is loaded: the others alone are a state that the store has never had.
@@ -240,6 +245,7 @@ export class NearCache<T> implements AsyncDisposable {
     this.#saveScheduledBy = undefined;
     try {
       await this.#options.storage?.save(this.#name, {
+        urls: this.#urls,
         revision: this.#revision,
         encoded: this.entries().map((entry) => ({ ...entry, value: this.#bytes.get(entry)! })),
       });

@@ -48,6 +48,8 @@ export interface HttpStore extends ClientStore, OperationStore {
   readonly hibernates: boolean | undefined;
   /** Values that are the same for two clients if they have the same address and clock. */
   readonly origin: readonly unknown[];
+  /** The addresses of the store, without trailing slashes. */
+  readonly urls: readonly string[];
   /** Values that are the same for two clients only if they have the same store, clock and token. */
   readonly identity: () => Promise<readonly unknown[]>;
   readonly givenFetch: HttpStoreOptions["givenFetch"];
@@ -71,6 +73,7 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
     load: isWorker() ? { acquisitions: 0 } : known,
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
     origin,
+    urls: endpoints.all.map(({ url }) => url),
     identity: async () => [...origin, await acrossRequests(tokens.current())],
     givenFetch,
     get hibernates(): boolean | undefined {

@@ -3,6 +3,7 @@ import { inspect } from "node:util";
 import * as z from "zod";
 import * as sdk from "../../helpers/sdk.ts";
 import { unstorageDriver } from "../../../client/stores/unstorage.ts";
+import type { HttpStore } from "../../../client/transport/http-store.ts";
 import type { Context, Handle, Opened } from "./program.ts";
 
 /** Every change contains this text. */
@@ -171,12 +172,12 @@ async function openCopy(copy: Pick<sdk.Pool, "ready" | "stale">, read: () => unk
   return { state: () => (copy.stale ? "stale" : "on"), works: () => hasNews(read()), close };
 }
 
-function cacheWith(storage: sdk.CacheStorage | undefined): Handle {
+function cacheWith(storageFor?: (store: HttpStore) => sdk.CacheStorage): Handle {
   return {
     ...KEYS,
     isBackground: true,
     open({ q, name }) {
-      const cache = q().nearCache(q().keys(`${name}/`, sdk.json()), { storage });
+      const cache = q().nearCache(q().keys(`${name}/`, sdk.json()), { storage: storageFor?.(q().store as HttpStore) });
       return openCopy(
         cache,
         () => cache.entries(),
@@ -186,9 +187,9 @@ function cacheWith(storage: sdk.CacheStorage | undefined): Handle {
   };
 }
 
-export const nearCache = cacheWith(undefined);
+export const nearCache = cacheWith();
 /** This storage stands for IndexedDB, which does not run on virtual time. */
-export const savedCache = cacheWith({ load: async () => ({ revision: 1, encoded: [] }), save: async () => {} });
+export const savedCache = cacheWith(({ urls }) => ({ load: async () => ({ urls, revision: 1, encoded: [] }), save: async () => {} }));
 
 export const nearConfig: Handle = {
   ...CONFIG,

@@ -37,13 +37,13 @@ test("starts with the stored state, marked as stale, and continues when the stor
   const q = connect(server.client);
   const keys = q.keys("saved/");
   await keys.put("a", "1");
+  const proxy = await CutProxy.start(server.port);
+  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
   {
-    await using first = new NearCache(q, keys, { storage: idbCache() });
+    await using first = new NearCache(near, near.keys("saved/"), { storage: idbCache() });
     await first.ready;
   }
-  const proxy = await CutProxy.start(server.port);
   proxy.silence();
-  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
   await using cache = new NearCache(near, near.keys("saved/"), { storage: idbCache() });
   await cache.ready;
   expect([cache.get("a")?.value, cache.stale]).toEqual(["1", true]);
@@ -66,18 +66,42 @@ test("decodes the saved values, and ignores those that are saved in another form
     save: async (_, state) => void (saved = JSON.stringify(state)),
   };
   saved = JSON.stringify({ revision: 1, entries: [{ key: "a", value: "decoded by 0.10" }] });
+  const proxy = await CutProxy.start(server.port);
+  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
   {
-    await using first = new NearCache(q, q.keys("urls/", codec), { storage });
+    await using first = new NearCache(near, near.keys("urls/", codec), { storage });
     await first.ready;
     expect(first.get("a")?.value).toBeInstanceOf(URL);
   }
-  const proxy = await CutProxy.start(server.port);
   proxy.silence();
-  const near = connect({ url: `${proxy.url}/ns/${NAMESPACE}`, token: server.client.token });
   await using cache = new NearCache(near, near.keys("urls/", codec), { storage });
   await cache.ready;
   expect([cache.get("a")?.value, cache.stale]).toEqual([new URL("http://é.test/"), true]);
   await proxy.stop();
+});
+
+test("starts with a saved state only if the client has one of the addresses that it came from", async () => {
+  const [shop, blog] = ["http://a.test/ns/shop", "http://a.test/ns/blog"];
+  const silent = (): Promise<Response> => new Promise(() => {});
+  const forward = (url: string, init: RequestInit): Promise<Response> => fetch(url.replace(/^.*?(?=\/v1\/)/, server.client.url), init);
+  const open = (endpoints: string[], send: typeof forward): NearCache<string> => {
+    const q = connect({ endpoints, fetch: send, token: server.client.token });
+    return new NearCache(q, q.keys("moved/"), { storage: idbCache() });
+  };
+  const keys = connect(server.client).keys("moved/");
+  await keys.put("a", "of the shop");
+  {
+    await using first = open([shop], forward);
+    await first.ready;
+  }
+  await using withNewMember = open(["http://b.test/ns/shop", `${shop}/`], silent);
+  await withNewMember.ready;
+  expect(withNewMember.get("a")?.value).toBe("of the shop");
+
+  await keys.put("a", "of the blog");
+  await using other = open([blog], forward);
+  await other.ready;
+  expect(other.get("a")?.value).toBe("of the blog");
 });
 
 test("reports bad values, and errors of its storage", async () => {
