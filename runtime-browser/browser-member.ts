@@ -11,7 +11,7 @@ import { LATE_TIMER_TOLERANCE_MS } from "../core/leader/schedule-runner.ts";
 import { RUNNER_TICK_MS, type Runners, createRunners } from "../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import { Replica } from "../core/replica/replica.ts";
-import { Solo } from "../core/replica/solo.ts";
+import { Solo } from "../core/replica/consensus/solo.ts";
 import { passwords } from "./passwords.ts";
 import { Scheduler } from "../core/flow/scheduler.ts";
 

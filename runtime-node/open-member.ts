@@ -7,7 +7,7 @@ import { MemoryBudget } from "../core/flow/memory-budget.ts";
 import { MeasuredConsensus, MeasuredFileSystem, Measures } from "../adapters/prometheus/measures.ts";
 import { MemoryLimits } from "../core/local-store/memory-limits.ts";
 import { parseDuration } from "../core/recipes/durations.ts";
-import type { JobFact, MemberFacts, UsageFacts } from "../core/replica/member-facts.ts";
+import type { JobFact, MemberFacts, UsageFacts } from "../core/replica/cluster/member-facts.ts";
 import { Replica } from "../core/replica/replica.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { WATCH_LIMITS } from "../core/store/watch/watch-group.ts";

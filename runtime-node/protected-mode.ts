@@ -7,7 +7,7 @@
 import { hostName } from "../core/api/http/access.ts";
 import { isLocalName } from "../core/api/http/page-guard.ts";
 import { QuorateError, errNoLeader } from "../core/errors.ts";
-import type { Exposure } from "../core/replica/member-facts.ts";
+import type { Exposure } from "../core/replica/cluster/member-facts.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { parseClientUrl } from "./config/client-url.ts";
 import { ConfigError } from "./config/config-error.ts";

@@ -5,7 +5,7 @@
 import type { QuorateApp } from "../core/api/app/mountable.ts";
 import { RUNNER_TICK_MS } from "../core/leader/create-runners.ts";
 import { isQuorateError } from "../core/errors.ts";
-import { isJoining } from "../core/replica/joining.ts";
+import { isJoining } from "../core/replica/cluster/joining.ts";
 import type { Replica } from "../core/replica/replica.ts";
 import { type Apis, buildApis } from "./apis.ts";
 import { CleanupStack } from "./cleanup-stack.ts";

@@ -4,7 +4,7 @@ import { dropRestored } from "../adapters/durable-object-storage/restored-versio
 import { hasTables } from "../adapters/durable-object-storage/schema.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
 import { errNotStored, isQuorateError } from "../core/errors.ts";
-import { ALWAYS } from "../core/replica/consensus-port.ts";
+import { ALWAYS } from "../core/replica/consensus/consensus-port.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { NEARLY_FULL, explainLimit, isNearlyFull } from "./platform-limits.ts";
 import { clock } from "./host.ts";

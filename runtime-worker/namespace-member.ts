@@ -11,7 +11,7 @@ import { LATE_TIMER_TOLERANCE_MS } from "../core/leader/schedule-runner.ts";
 import { type V1Deps, v1Services } from "../core/api/v1/framework/services.ts";
 import type { Identity } from "../core/replica/log-storage-port.ts";
 import { Replica } from "../core/replica/replica.ts";
-import { StoredSolo } from "../core/replica/stored-solo.ts";
+import { StoredSolo } from "../core/replica/consensus/stored-solo.ts";
 import type { NamespaceLimits } from "../core/store/namespace-limits.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";
 import { AlarmClock } from "./alarm-clock.ts";

@@ -1,7 +1,7 @@
 /** What a namespace does around its requests, because it has no timer while it is idle: lease expiry, compaction, and noticing a successor. */
 import { readMetadata } from "../adapters/durable-object-storage/metadata.ts";
 import type { Replica } from "../core/replica/replica.ts";
-import type { StoredSolo } from "../core/replica/stored-solo.ts";
+import type { StoredSolo } from "../core/replica/consensus/stored-solo.ts";
 import type { AlarmClock } from "./alarm-clock.ts";
 import { clock, every } from "./host.ts";
 import type { Scheduler } from "../core/flow/scheduler.ts";

@@ -11,7 +11,7 @@ import { Xoshiro128 } from "../core/raft/prng.ts";
 import { readOf } from "../core/recipes/requests.ts";
 import type { Member } from "../core/replica/member.ts";
 import { Replica } from "../core/replica/replica.ts";
-import { Solo } from "../core/replica/solo.ts";
+import { Solo } from "../core/replica/consensus/solo.ts";
 import { ROOT } from "../core/store/auth/auth-store.ts";
 import type { KeyValue, LeaseId } from "../core/store/command.ts";
 import { LATEST_STATE_VERSION } from "../core/store/state-machine-version.ts";

@@ -5,8 +5,8 @@
  * The platform charges for each written row. A renewal therefore stores a padded deadline, so that the next renewal needs no write. The
  * exact deadline is in memory. If the object sleeps before that deadline, the lease expires at the padded one.
  */
-import { LeaseClock } from "../../core/replica/lease-clock.ts";
-import type { LeaseDeadlines } from "../../core/replica/lease-deadlines-port.ts";
+import { LeaseClock } from "../../core/replica/leases/lease-clock.ts";
+import type { LeaseDeadlines } from "../../core/replica/leases/lease-deadlines-port.ts";
 import type { LeaseId } from "../../core/store/command.ts";
 import { DEADLINES, DUE, NUMBER_BYTES, endOf, numberAt, sortable, wholeSection } from "./entries.ts";
 import type { Tables } from "./tables.ts";

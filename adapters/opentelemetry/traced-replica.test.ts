@@ -2,7 +2,7 @@
 import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 import { expect, test } from "vitest";
 import type { Entry } from "../../core/raft/types.ts";
-import type { Consensus, ConsensusHost } from "../../core/replica/consensus-port.ts";
+import type { Consensus, ConsensusHost } from "../../core/replica/consensus/consensus-port.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import { TracedLog } from "./traced-replica.ts";
 import { Tracer } from "./tracer.ts";

@@ -19,7 +19,7 @@ import { type Attributes, SpanKind } from "@opentelemetry/api";
 import { operationOf } from "../../core/access/audited-member.ts";
 import { overlay } from "../../core/overlay.ts";
 import type { Index } from "../../core/raft/types.ts";
-import type { Consensus, ConsensusHost } from "../../core/replica/consensus-port.ts";
+import type { Consensus, ConsensusHost } from "../../core/replica/consensus/consensus-port.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import type { Member } from "../../core/replica/member.ts";
 import type { Applied } from "../../core/store/command.ts";

@@ -1,7 +1,7 @@
 /** What stops an application although the store works: services without a usable instance, and tokens that end. */
 import { type ServiceProblems, countByCause } from "../../core/health/service-problems.ts";
 import { nameOfSegment } from "../../core/recipes/names.ts";
-import type { TokenProblem } from "../../core/replica/member-facts.ts";
+import type { TokenProblem } from "../../core/replica/cluster/member-facts.ts";
 import { type Sample, limitSeries, namespaceLabel, seriesOfStores } from "./named-series.ts";
 import type { Labels, Page } from "./page.ts";
 

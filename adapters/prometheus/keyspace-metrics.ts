@@ -1,6 +1,6 @@
 /** Metrics of the default store and the namespaces. Every metric in these tables covers both. */
-import { recordBytes } from "../../core/replica/record-space.ts";
-import { historyBytes, oldestChangeMs } from "../../core/replica/history-budget.ts";
+import { recordBytes } from "../../core/replica/space/record-space.ts";
+import { historyBytes, oldestChangeMs } from "../../core/replica/space/history-budget.ts";
 import type { Keyspace } from "../../core/replica/keyspace.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Labels, Page } from "./page.ts";

@@ -2,7 +2,7 @@
  * Measures writes by wrapping the file system below the log, and the consensus above it.
  */
 import type { FileSystem, OpenFile, OpenMode } from "../file-storage/file-system.ts";
-import type { Consensus, ConsensusHost, ConsensusMember, ConsensusStatus, Proposed } from "../../core/replica/consensus-port.ts";
+import type { Consensus, ConsensusHost, ConsensusMember, ConsensusStatus, Proposed } from "../../core/replica/consensus/consensus-port.ts";
 import type { ConfigChange } from "../../core/raft/config-change.ts";
 import type { Status } from "../../core/raft/status.ts";
 import type { Index, NodeId, SnapshotMeta, Term } from "../../core/raft/types.ts";

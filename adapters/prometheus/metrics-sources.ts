@@ -6,7 +6,7 @@ import type { RouteTable } from "../../core/api/http/route-table.ts";
 import type { StoreCounters } from "../../core/api/v2/store-counters.ts";
 import type { Status } from "../../core/raft/status.ts";
 import type { NodeId } from "../../core/raft/types.ts";
-import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
+import type { CertificateExpiry } from "../../core/replica/cluster/member-facts.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { TransportStats } from "../../core/replica/transport-port.ts";
 import type { Histogram } from "../../core/api/histogram.ts";

@@ -3,7 +3,7 @@ import { Registry, collectDefaultMetrics } from "prom-client";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { RouteTable } from "../../core/api/http/route-table.ts";
 import { Replica } from "../../core/replica/replica.ts";
-import { Solo } from "../../core/replica/solo.ts";
+import { Solo } from "../../core/replica/consensus/solo.ts";
 import { EMPTY, ascii } from "../../core/bytes/bytes.ts";
 import { rangeOf } from "../../test/support/contracts/version-store-port.ts";
 import { MemoryLogStorage } from "../memory/log-storage.ts";

@@ -5,7 +5,7 @@
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { isReason } from "../../core/errors.ts";
 import type { NodeId } from "../../core/raft/types.ts";
-import { UPGRADE_STEP, parseMemberFacts } from "../../core/replica/member-facts.ts";
+import { UPGRADE_STEP, parseMemberFacts } from "../../core/replica/cluster/member-facts.ts";
 import type { PeerClaim, PeerRefusal } from "../../core/replica/transport-port.ts";
 import type { Calls } from "./calls.ts";
 import { FrameError } from "./frame.ts";

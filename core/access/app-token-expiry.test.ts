@@ -4,7 +4,7 @@ import { expiringAppLines } from "../../diagnosis/incident.ts";
 import { localAuthenticator } from "../../test/support/members/local-authenticator.ts";
 import { LocalMember } from "../../test/support/members/local-member.ts";
 import { localServices } from "../../test/support/members/local-services.ts";
-import type { MemberFacts } from "../replica/member-facts.ts";
+import type { MemberFacts } from "../replica/cluster/member-facts.ts";
 import { attenuate } from "../tokens/scoped-token.ts";
 import { createApp } from "../api/app/create-app.ts";
 import type { V1Services } from "../api/v1/framework/services.ts";

@@ -1,5 +1,5 @@
 /** Judges the tokens of an app by their end and their use. The incident report, the metrics and the log all warn of the result. */
-import { TOKEN_USES, type TokenProblem } from "../replica/member-facts.ts";
+import { TOKEN_USES, type TokenProblem } from "../replica/cluster/member-facts.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { isSustained } from "./activity.ts";
 import { SENT_WITHIN_MS, type TokenUse, endOf, recordTokenStreams, tokenUsesOf } from "./token-use.ts";

@@ -18,7 +18,7 @@ import { decodeBase64 } from "../bytes/base64.ts";
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { utf8Decode } from "../bytes/utf8.ts";
 import { errAuthFailed, errAuthNotEnabled, errNoLeader } from "../errors.ts";
-import { errStalled } from "../replica/leadership.ts";
+import { errStalled } from "../replica/cluster/leadership.ts";
 import type { Member } from "../replica/member.ts";
 import type { Credentials } from "./credentials.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";

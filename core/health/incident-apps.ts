@@ -1,6 +1,6 @@
 /** The part of the incident report on the tokens of apps: those that end soon, have ended, or were revoked with their owner's. */
 import * as z from "zod";
-import { SHARED_FINDINGS_MAX, TOKEN_USES, type TokenProblem } from "../replica/member-facts.ts";
+import { SHARED_FINDINGS_MAX, TOKEN_USES, type TokenProblem } from "../replica/cluster/member-facts.ts";
 import { appUsersOf, isAppNamespace, serviceOfUser } from "../access/app-namespace.ts";
 import { UNUSED_AFTER_MS, findReplacedTokens, findTokenProblems, worstOfEachUser } from "../access/app-token-expiry.ts";
 import { isAdministrator } from "../access/before-proposing.ts";

@@ -7,7 +7,7 @@ import { planTarget } from "../recipes/push/target.ts";
 import { takeMessages } from "../recipes/queues/queue-take.ts";
 import { enqueue } from "../recipes/queues/queue.ts";
 import { putOp, txnOf } from "../recipes/requests.ts";
-import type { JobFact, MemberFacts } from "../replica/member-facts.ts";
+import type { JobFact, MemberFacts } from "../replica/cluster/member-facts.ts";
 import { Scope } from "../tokens/scope.ts";
 import { MemberStore } from "../local-store/member-store.ts";
 import { reportJobs } from "./incident-jobs.ts";

@@ -8,7 +8,7 @@ import { targetKey } from "../recipes/push/target-keys.ts";
 import { STATE, queueKey } from "../recipes/queues/queue-keys.ts";
 import { scheduleKey } from "../recipes/queues/schedule.ts";
 import { keysUnder, oneKey } from "../recipes/requests.ts";
-import type { MemberFacts } from "../replica/member-facts.ts";
+import type { MemberFacts } from "../replica/cluster/member-facts.ts";
 import { mayRead } from "../access/authorised-member.ts";
 import { isAdministrator } from "../access/before-proposing.ts";
 import { type Caller, nameOf } from "../access/caller.ts";

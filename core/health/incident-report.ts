@@ -4,7 +4,7 @@
  */
 import * as z from "zod";
 import { hexId } from "../bytes/hex-id.ts";
-import { EXPOSURES, type SeenFacts } from "../replica/member-facts.ts";
+import { EXPOSURES, type SeenFacts } from "../replica/cluster/member-facts.ts";
 import type { MemberStatus, PeerInfo } from "../replica/member.ts";
 import { NO_ANSWER, type TransportStats } from "../replica/transport-port.ts";
 import type { Alarm } from "../store/command.ts";

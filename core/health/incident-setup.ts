@@ -1,6 +1,6 @@
 /** The part of the verdict that covers the members' settings, scheduled backups and the lease limits. */
-import type { MemberFacts } from "../replica/member-facts.ts";
-import { ESSENTIAL_SETTINGS, SHARED_SETTINGS } from "../replica/shared-settings.ts";
+import type { MemberFacts } from "../replica/cluster/member-facts.ts";
+import { ESSENTIAL_SETTINGS, SHARED_SETTINGS } from "../replica/cluster/shared-settings.ts";
 import { type LeaseLimitUse, type NamespaceLeases, dataLeasesMax } from "../store/lease/lease-capacity.ts";
 
 /** The facts of a member that has responded. */

@@ -11,7 +11,7 @@ import { mayRead } from "../access/authorised-member.ts";
 import { isAdministrator } from "../access/before-proposing.ts";
 import { type Caller, nameOf } from "../access/caller.ts";
 import type { HealthServices } from "./services.ts";
-import { judgeRecords, recordBytes, recordBytesMax } from "../replica/record-space.ts";
+import { judgeRecords, recordBytes, recordBytesMax } from "../replica/space/record-space.ts";
 import { NAMED_PART, type PrefixSize, type SpaceUsage, measureSpace, totalOf } from "./space-usage.ts";
 
 const partOut = z.object({

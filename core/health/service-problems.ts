@@ -8,7 +8,7 @@ import type { Bytes } from "../bytes/bytes.ts";
 import { nameOfSegment } from "../recipes/names.ts";
 import { DOWN_CAUSES, type DownCause, downCauseOf, recentLosses } from "../recipes/registry/expired-service.ts";
 import { isUsable } from "../recipes/registry/services.ts";
-import type { MemberFacts, UnmetDemand } from "../replica/member-facts.ts";
+import type { MemberFacts, UnmetDemand } from "../replica/cluster/member-facts.ts";
 import { SUSTAINED_MS } from "../access/activity.ts";
 import { type ServiceCaller, callersOut, lastCallers } from "../local-store/service-callers.ts";
 import { serviceRequestsOf } from "../local-store/service-requests.ts";

@@ -1,7 +1,7 @@
 /** What the search for problems depends on. It reads the state of the runners, so it needs their services too. `V1Services` implements it. */
 import type { JobProblem } from "../leader/runner-problems.ts";
 import type { LeaderServices } from "../leader/services.ts";
-import type { SeenFacts } from "../replica/member-facts.ts";
+import type { SeenFacts } from "../replica/cluster/member-facts.ts";
 import type { Member } from "../replica/member.ts";
 
 export interface HealthServices extends LeaderServices {

@@ -2,7 +2,7 @@
 import { type Bytes, EMPTY, ZERO, prefixEnd, successor } from "../bytes/bytes.ts";
 import { DEDUP_PREFIX } from "../recipes/dedup.ts";
 import { keysUnder, readOf } from "../recipes/requests.ts";
-import { historyBytes } from "../replica/history-budget.ts";
+import { historyBytes } from "../replica/space/history-budget.ts";
 import type { StoreView } from "../store/store-view.ts";
 
 export interface PrefixSize {

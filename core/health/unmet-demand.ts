@@ -1,6 +1,6 @@
 /** Finds the services that callers keep asking this member for, although they have no usable instance. Checks no permission. */
 import type { Bytes } from "../bytes/bytes.ts";
-import type { UnmetDemand } from "../replica/member-facts.ts";
+import type { UnmetDemand } from "../replica/cluster/member-facts.ts";
 import { oneKey } from "../recipes/requests.ts";
 import { hasKeys } from "../replica/read-keys.ts";
 import { type Activity, isSustained } from "../access/activity.ts";

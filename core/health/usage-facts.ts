@@ -1,5 +1,5 @@
 /** What a member tells the others about the requests that it has received. It scans nothing, because they wait only a second. */
-import { SHARED_FINDINGS_MAX, type UsageFacts } from "../replica/member-facts.ts";
+import { SHARED_FINDINGS_MAX, type UsageFacts } from "../replica/cluster/member-facts.ts";
 import { byUrgency, findSeenTokenProblems } from "../access/app-token-expiry.ts";
 import { refusedNames } from "../access/revoked-token-use.ts";
 import type { HealthServices } from "./services.ts";

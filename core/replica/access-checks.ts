@@ -8,7 +8,7 @@
  */
 import { QuorateError, errNoLeader, isReason } from "../errors.ts";
 import type { Index, Term } from "../raft/types.ts";
-import type { ConsensusStatus } from "./consensus-port.ts";
+import type { ConsensusStatus } from "./consensus/consensus-port.ts";
 import type { CredentialCheck } from "./member.ts";
 
 /** When the credentials of a call were checked. See docs/formats/peer.md. */

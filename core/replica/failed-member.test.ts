@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { MemoryLogDisk, MemoryLogStorage } from "../../adapters/memory/log-storage.ts";
 import { MemoryNetwork, MemoryTransport } from "../../test/support/members/memory-transport.ts";
 import { must } from "../invariant.ts";
-import { RaftConsensus } from "./raft-consensus.ts";
+import { RaftConsensus } from "./consensus/raft-consensus.ts";
 import type { TransportHost } from "./transport-port.ts";
 
 /** Keeps the host passed to the transport, like a connection that is about to be closed. */

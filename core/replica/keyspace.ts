@@ -10,13 +10,13 @@ import { errNamespaceClosed, errNamespaceGone } from "../store/namespace-registr
 import { isRevocationWithinLimit } from "../store/revocation-list.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import type { StateMachine } from "../store/state-machine.ts";
-import { AlarmManager } from "./alarm-manager.ts";
-import { AutoCompaction, type AutoCompactionPolicy } from "./auto-compaction.ts";
-import { HISTORY_BYTES_MIN, HISTORY_MS_MIN, findBudgetCompaction } from "./history-budget.ts";
-import { HistoryHolds } from "./history-holds.ts";
-import { LeaseClock } from "./lease-clock.ts";
-import { LeaseLimit } from "./lease-limit.ts";
-import { Lessor, type LessorOptions } from "./lessor.ts";
+import { AlarmManager } from "./space/alarm-manager.ts";
+import { AutoCompaction, type AutoCompactionPolicy } from "./space/auto-compaction.ts";
+import { HISTORY_BYTES_MIN, HISTORY_MS_MIN, findBudgetCompaction } from "./space/history-budget.ts";
+import { HistoryHolds } from "./space/history-holds.ts";
+import { LeaseClock } from "./leases/lease-clock.ts";
+import { LeaseLimit } from "./leases/lease-limit.ts";
+import { Lessor, type LessorOptions } from "./leases/lessor.ts";
 import { COMPACTION_SLICE } from "./limits.ts";
 import type {
   CredentialCheck,
@@ -29,12 +29,12 @@ import type {
   ClusterChange,
   RequestForwarding,
 } from "./member.ts";
-import { QuotaManager, type QuotaManagerOptions } from "./quota-manager.ts";
+import { QuotaManager, type QuotaManagerOptions } from "./space/quota-manager.ts";
 import { ForwardingCluster } from "./forwarding.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { KeyspaceStats } from "./stats.ts";
 import { NAMESPACE_STATE_VERSION } from "../store/state-machine-version.ts";
-import type { LeaderRequests } from "./leader-requests.ts";
+import type { LeaderRequests } from "./cluster/leader-requests.ts";
 
 const BUDGET_CHECK_MS = 10_000;
 

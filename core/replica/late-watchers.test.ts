@@ -5,7 +5,7 @@ import { EMPTY, ascii } from "../bytes/bytes.ts";
 import { putOp, txnOf } from "../recipes/requests.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import { Replica } from "./replica.ts";
-import { Solo } from "./solo.ts";
+import { Solo } from "./consensus/solo.ts";
 
 /** A member with a watcher, on which each command takes so long. */
 async function watched(commandMs: number) {

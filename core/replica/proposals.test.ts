@@ -4,7 +4,7 @@ import { type QuorateError, errLeaderChanged, errNoSpace, errPermissionDenied, e
 import type { Entry } from "../raft/types.ts";
 import { EXPECTED_KEYS, type Command, type Outcome } from "../store/command.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
-import type { Consensus } from "./consensus-port.ts";
+import type { Consensus } from "./consensus/consensus-port.ts";
 import { HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import { type Proposal, Proposals, type ProposalsOptions } from "./proposals.ts";

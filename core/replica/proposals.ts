@@ -18,18 +18,18 @@ import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, hasLazyList, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { QueueMeter } from "../flow/queue-meter.ts";
 import type { AccessChecks } from "./access-checks.ts";
-import { isStoreFull } from "./capacity.ts";
+import { isStoreFull } from "./space/capacity.ts";
 import type { Clock } from "./clock-port.ts";
-import type { Consensus } from "./consensus-port.ts";
+import type { Consensus } from "./consensus/consensus-port.ts";
 import { HeavyWrites, LIGHT_KEYS, HEAVY_BATCH_KEYS } from "./heavy-writes.ts";
 import { LatestValues } from "./latest-values.ts";
 import { FORWARD_MS_MAX } from "./limits.ts";
 import type { CredentialCheck, ProposalAttributes } from "./member.ts";
-import { type Leadership, errStalled } from "./leadership.ts";
-import type { ClockSync } from "./clock-sync.ts";
+import { type Leadership, errStalled } from "./cluster/leadership.ts";
+import type { ClockSync } from "./clock/clock-sync.ts";
 import type { Keyspace } from "./keyspace.ts";
 import { expectedKeysOf } from "../store/txn-extras.ts";
-import { checkExpectedKeys } from "./expected-keys.ts";
+import { checkExpectedKeys } from "./leases/expected-keys.ts";
 
 export interface ProposalsOptions {
   readonly consensus: Consensus;

@@ -3,12 +3,12 @@ import type { StateStorage } from "../store/state-storage-port.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { WatchLimits } from "../store/watch/watch-group.ts";
 import type { QueueMeters } from "../flow/queue-meter.ts";
-import type { AutoCompactionPolicy } from "./auto-compaction.ts";
+import type { AutoCompactionPolicy } from "./space/auto-compaction.ts";
 import type { Clock } from "./clock-port.ts";
-import type { Consensus, ConsensusPeers } from "./consensus-port.ts";
-import type { LeaseDeadlines } from "./lease-deadlines-port.ts";
-import type { MemberFacts } from "./member-facts.ts";
-import type { MemberAttributes } from "./membership.ts";
+import type { Consensus, ConsensusPeers } from "./consensus/consensus-port.ts";
+import type { LeaseDeadlines } from "./leases/lease-deadlines-port.ts";
+import type { MemberFacts } from "./cluster/member-facts.ts";
+import type { MemberAttributes } from "./cluster/membership.ts";
 
 export interface ReplicaOptions {
   readonly consensus: Consensus;

@@ -31,9 +31,9 @@ import { StateMachine } from "../store/state-machine.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { FLUSH_SLICES } from "../store/watch/watch-hub.ts";
 import { AccessChecks, type CheckedAt } from "./access-checks.ts";
-import { AuthLimit } from "./auth-limit.ts";
-import type { StoredHost } from "./consensus-port.ts";
-import { LeaseLimit } from "./lease-limit.ts";
+import { AuthLimit } from "./space/auth-limit.ts";
+import type { StoredHost } from "./consensus/consensus-port.ts";
+import { LeaseLimit } from "./leases/lease-limit.ts";
 import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
 import type {
   CredentialCheck,
@@ -46,20 +46,20 @@ import type {
   RequestForwarding,
   RequestHandler,
 } from "./member.ts";
-import { Membership } from "./membership.ts";
-import { Leadership } from "./leadership.ts";
-import { OwnShortage } from "./own-shortage.ts";
+import { Membership } from "./cluster/membership.ts";
+import { Leadership } from "./cluster/leadership.ts";
+import { OwnShortage } from "./space/own-shortage.ts";
 import { Proposals } from "./proposals.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
-import { VersionMonitor } from "./version-monitor.ts";
-import { SnapshotTaker } from "./snapshot-taker.ts";
+import { VersionMonitor } from "./cluster/version-monitor.ts";
+import { SnapshotTaker } from "./consensus/snapshot-taker.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
 import { CLOCK_KEY } from "../store/clock-corrections.ts";
-import { ClockSync } from "./clock-sync.ts";
+import { ClockSync } from "./clock/clock-sync.ts";
 import { Keyspace, type KeyspaceHost } from "./keyspace.ts";
 import { ReplicaStats } from "./stats.ts";
 import { BackgroundTask, batchSteps } from "../flow/background-task.ts";
-import { type KeyspaceLabel, LeaderRequests } from "./leader-requests.ts";
+import { type KeyspaceLabel, LeaderRequests } from "./cluster/leader-requests.ts";
 
 /** After a batch that took this long to apply, queued writes run before watchers are notified. */
 const LONG_BATCH_MS = 20;

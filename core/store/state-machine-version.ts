@@ -3,7 +3,7 @@
  * `rules`, and so do the properties that hold it.
  *
  * Members of different releases apply the same log, so `apply` depends only on the version in the state, never on the build. The command
- * `rules` raises it for all later entries. The leader proposes that once every member supports it, see core/replica/version-monitor.ts.
+ * `rules` raises it for all later entries. The leader proposes that once every member supports it, see core/replica/cluster/version-monitor.ts.
  *
  * To change what a command means, add a version here, and branch on it in the state machine. Never change a released version, because its
  * logs and members exist. `test/system/upgrade/` compares the behaviour of each version with what it was.

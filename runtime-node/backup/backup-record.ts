@@ -9,7 +9,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { replaceFile } from "../../adapters/file-storage/replaced-file.ts";
-import type { MemberFacts } from "../../core/replica/member-facts.ts";
+import type { MemberFacts } from "../../core/replica/cluster/member-facts.ts";
 import { BACKUP_RECORD_FILE } from "../snapshot/directory-swap.ts";
 
 export interface BackupRecord {

@@ -4,9 +4,9 @@
  */
 import { hexId } from "../../core/bytes/hex-id.ts";
 import { QuorateError } from "../../core/errors.ts";
-import type { ConsensusMember } from "../../core/replica/consensus-port.ts";
+import type { ConsensusMember } from "../../core/replica/consensus/consensus-port.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
-import type { Beginning } from "../../core/replica/log-beginning.ts";
+import type { Beginning } from "../../core/replica/consensus/log-beginning.ts";
 import type { JoinResponse } from "../../core/replica/transport-port.ts";
 import { clusterIdOf, memberIdOf } from "./ids.ts";
 import { type NamedMember, sameUrls } from "./initial-cluster.ts";

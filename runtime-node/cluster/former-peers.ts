@@ -10,7 +10,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { replaceFile } from "../../adapters/file-storage/replaced-file.ts";
 import { QuorateError } from "../../core/errors.ts";
-import type { Consensus, ConsensusMember } from "../../core/replica/consensus-port.ts";
+import type { Consensus, ConsensusMember } from "../../core/replica/consensus/consensus-port.ts";
 import type { PeerAddress } from "../../core/replica/transport-port.ts";
 import { MemberFileSystem } from "../member-files.ts";
 import { type BootstrapOptions, membersIn } from "./bootstrap.ts";

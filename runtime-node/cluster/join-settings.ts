@@ -1,8 +1,8 @@
 /** Keeps a member from joining with settings that would stop work which the cluster does. */
 import type { IncidentReport } from "../../core/health/incident-report.ts";
 import { QuorateError } from "../../core/errors.ts";
-import { UPGRADE_STEP } from "../../core/replica/member-facts.ts";
-import { ESSENTIAL_SETTINGS, type SharedSettings } from "../../core/replica/shared-settings.ts";
+import { UPGRADE_STEP } from "../../core/replica/cluster/member-facts.ts";
+import { ESSENTIAL_SETTINGS, type SharedSettings } from "../../core/replica/cluster/shared-settings.ts";
 import type { Cluster } from "../connection/cluster.ts";
 import type { Settings } from "../config/settings.ts";
 import { sharedSettingsOf } from "../config/shared-settings.ts";

@@ -1,7 +1,7 @@
 /** `--join` on a member that has data: it must not serve as a second cluster beside the one that the flag names. */
 import { resolve } from "node:path";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
-import type { RaftConsensus } from "../../core/replica/raft-consensus.ts";
+import type { RaftConsensus } from "../../core/replica/consensus/raft-consensus.ts";
 import type { StatusReply } from "../connection/cluster.ts";
 import type { Settings } from "../config/settings.ts";
 import { clusterIdOf } from "./ids.ts";

@@ -7,7 +7,7 @@
  */
 import { DIRECT } from "../../adapters/outbound/environment-proxy.ts";
 import { QuorateError, isQuorateError } from "../../core/errors.ts";
-import type { Beginning } from "../../core/replica/log-beginning.ts";
+import type { Beginning } from "../../core/replica/consensus/log-beginning.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
 import { Cluster } from "../connection/cluster.ts";
 import { readClientSettings } from "../connection/client-settings.ts";

@@ -1,7 +1,7 @@
 /** A learner that the leader cannot dial is not promoted. It reports that, and registers its address if the setting has been corrected. */
 import type { TcpTransport } from "../../adapters/tcp-transport/tcp-transport.ts";
 import { hexId } from "../../core/bytes/hex-id.ts";
-import type { Consensus } from "../../core/replica/consensus-port.ts";
+import type { Consensus } from "../../core/replica/consensus/consensus-port.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import type { Settings } from "../config/settings.ts";
 import type { Logger } from "../observability/logger.ts";

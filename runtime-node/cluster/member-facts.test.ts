@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MemberFacts } from "../../core/replica/member-facts.ts";
+import type { MemberFacts } from "../../core/replica/cluster/member-facts.ts";
 import { fetchMemberFacts, ownFacts } from "./member-facts.ts";
 
 const STATUS = { startedAt: 1, raftIndex: 9, appliedIndex: 8, diskBytes: 7, problems: ["the disk hangs"] };

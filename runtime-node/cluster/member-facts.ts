@@ -1,7 +1,7 @@
 /** Self-reported status of this member and its peers. */
 import type { Clock } from "../../core/replica/clock-port.ts";
 import type { MemberStatus } from "../../core/replica/member.ts";
-import { type CertificateExpiry, type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/member-facts.ts";
+import { type CertificateExpiry, type MemberFacts, type SeenFacts, parseMemberFacts } from "../../core/replica/cluster/member-facts.ts";
 import type { Replica } from "../../core/replica/replica.ts";
 import { leaseUsage } from "../../core/store/lease/lease-capacity.ts";
 import type { Transport } from "../../core/replica/transport-port.ts";

@@ -2,7 +2,7 @@
 import { resolve } from "node:path";
 import { DEFAULT_LIMITS, type Limits } from "../../core/raft/limits.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
-import { RaftConsensus } from "../../core/replica/raft-consensus.ts";
+import { RaftConsensus } from "../../core/replica/consensus/raft-consensus.ts";
 import { type BootstrapOptions, bootstrapMember, isFoundedBy, refuseRestoredAlone, refuseSecondCluster } from "./bootstrap.ts";
 import { clearRefusedStart, findEarlierData } from "./empty-start.ts";
 import { CALL_WITHIN_MS, FormerPeers } from "./former-peers.ts";

@@ -1,6 +1,6 @@
 /** Detects that a member was started with another member's data directory, for example after two disks were swapped. */
 import { QuorateError } from "../../core/errors.ts";
-import type { ConsensusMember } from "../../core/replica/consensus-port.ts";
+import type { ConsensusMember } from "../../core/replica/consensus/consensus-port.ts";
 import { sameUrls } from "./initial-cluster.ts";
 
 /**

@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { toDotPath } from "zod/v4/core"; // `z.core` would pull the whole namespace and 50 locales into the bundle
 import type { KeepAliveTimes } from "../../adapters/grpc/grpc-connection.ts";
-import type { AutoCompactionPolicy } from "../../core/replica/auto-compaction.ts";
+import type { AutoCompactionPolicy } from "../../core/replica/space/auto-compaction.ts";
 import { checkBackups } from "../backup/backup-settings.ts";
 import { type NamedMember, parseInitialCluster, sameUrls } from "../cluster/initial-cluster.ts";
 import { refuseUnusedCertificates } from "./certificate-rules.ts";

@@ -1,7 +1,7 @@
 /** Describes the settings that members compare. The texts go to other members, so a release that changes them reports false differences. */
 import { createHash } from "node:crypto";
 import { parseDuration } from "../../core/recipes/durations.ts";
-import { SHARED_SETTINGS, type SharedSettings } from "../../core/replica/shared-settings.ts";
+import { SHARED_SETTINGS, type SharedSettings } from "../../core/replica/cluster/shared-settings.ts";
 import { type SettingName, type Settings, isDuration } from "./settings.ts";
 import { signingOf } from "./signed-tokens.ts";
 

@@ -4,7 +4,7 @@
  */
 import type { Fetch } from "../../client/transport/http-store.ts";
 import { errNotForLearner } from "../../core/errors.ts";
-import { errStalled } from "../../core/replica/leadership.ts";
+import { errStalled } from "../../core/replica/cluster/leadership.ts";
 
 const STATUS = "/v3/maintenance/status";
 

@@ -4,7 +4,7 @@
  */
 import type { Route } from "../../core/api/http/exchange.ts";
 import type { Service } from "../../core/api/v3/services/services.ts";
-import type { Consensus } from "../../core/replica/consensus-port.ts";
+import type { Consensus } from "../../core/replica/consensus/consensus-port.ts";
 import type { LogStorage } from "../../core/replica/log-storage-port.ts";
 import type { Member } from "../../core/replica/member.ts";
 import { packageVersion } from "../package-version.ts";

@@ -25,7 +25,7 @@ import { QuorateError } from "../../core/errors.ts";
 import { must } from "../../core/invariant.ts";
 import { decodeConfig } from "../../core/raft/config-change.ts";
 import type { Config } from "../../core/raft/types.ts";
-import { parseMemberMeta } from "../../core/replica/consensus-port.ts";
+import { parseMemberMeta } from "../../core/replica/consensus/consensus-port.ts";
 import type { Identity, Recovered } from "../../core/replica/log-storage-port.ts";
 import { decodeCommand } from "../../core/store/command-codec.ts";
 import { raiseByClock } from "../../core/store/snapshot/restored-revision.ts";

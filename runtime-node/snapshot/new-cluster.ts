@@ -16,7 +16,7 @@ import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { QuorateError } from "../../core/errors.ts";
 import { must } from "../../core/invariant.ts";
 import { decodeConfig, foundingLog } from "../../core/raft/config-change.ts";
-import { type MemberMeta, formatMemberMeta } from "../../core/replica/consensus-port.ts";
+import { type MemberMeta, formatMemberMeta } from "../../core/replica/consensus/consensus-port.ts";
 import type { Identity } from "../../core/replica/log-storage-port.ts";
 import { encodeCommand } from "../../core/store/command-codec.ts";
 import type { Command } from "../../core/store/command.ts";

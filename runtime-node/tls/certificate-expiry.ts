@@ -1,5 +1,5 @@
 /** When the certificates of a member expire, for its metrics and the incident report. */
-import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
+import type { CertificateExpiry } from "../../core/replica/cluster/member-facts.ts";
 
 interface HasCertificates {
   expiries(): readonly CertificateExpiry[];

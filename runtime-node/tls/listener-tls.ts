@@ -3,7 +3,7 @@ import type { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { GuardedTls } from "../../adapters/node-tls/certificate-guard.ts";
-import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
+import type { CertificateExpiry } from "../../core/replica/cluster/member-facts.ts";
 import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isTls } from "./certificate-names.ts";
 import type { AuthorityCheck, TlsSource } from "./tls-source.ts";

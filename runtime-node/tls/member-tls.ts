@@ -2,7 +2,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { PeerTls } from "../../adapters/tcp-transport/peer-tls.ts";
-import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
+import type { CertificateExpiry } from "../../core/replica/cluster/member-facts.ts";
 import type { Settings } from "../config/settings.ts";
 import { commonNameOf, isNamedAny, isOneOf } from "./certificate-names.ts";
 import type { AuthorityCheck, TlsSource } from "./tls-source.ts";

@@ -4,7 +4,7 @@
  */
 import { type KeyObject, X509Certificate, createPrivateKey } from "node:crypto";
 import { type SecureContextOptions, createSecureContext } from "node:tls";
-import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
+import type { CertificateExpiry } from "../../core/replica/cluster/member-facts.ts";
 import { ConfigError } from "../config/config-error.ts";
 import type { Certificates } from "./certificate-checks.ts";
 import { type PemBlock, derAsPem, isDer, pemAsDer, pemBlocks } from "./pem.ts";

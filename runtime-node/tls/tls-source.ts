@@ -8,7 +8,7 @@ import { statSync } from "node:fs";
 import type { SecureContextOptions, TLSSocket } from "node:tls";
 import { errorCode } from "../../adapters/file-storage/file-system.ts";
 import { chainOf } from "../../adapters/node-tls/certificate-guard.ts";
-import type { CertificateExpiry } from "../../core/replica/member-facts.ts";
+import type { CertificateExpiry } from "../../core/replica/cluster/member-facts.ts";
 import { type CertificateUse, DATES, certificateProblems, lostNames } from "./certificate-checks.ts";
 import { type TlsFile, type TlsFiles, type TlsMaterial, readTlsFiles, withCertificateOf } from "./tls-files.ts";
 

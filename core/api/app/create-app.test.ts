@@ -3,7 +3,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { MemoryLogStorage } from "../../../adapters/memory/log-storage.ts";
 import { type Bytes, ascii, fromUint8Array } from "../../bytes/bytes.ts";
 import { Replica } from "../../replica/replica.ts";
-import { Solo } from "../../replica/solo.ts";
+import { Solo } from "../../replica/consensus/solo.ts";
 import type { AccessOptions } from "../http/access.ts";
 import { consoleRoutes } from "./console.ts";
 import { type AppDeps, createApp } from "./create-app.ts";

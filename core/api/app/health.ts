@@ -7,7 +7,7 @@ import { errorMessage } from "../../is-error.ts";
 import { ZERO, type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
 import { readOf } from "../../recipes/requests.ts";
-import { isJoining } from "../../replica/joining.ts";
+import { isJoining } from "../../replica/cluster/joining.ts";
 import type { Member } from "../../replica/member.ts";
 import type { ApiReply, ApiRequest, Route } from "../http/exchange.ts";
 import type { GatewayRelease } from "../v3/gateway/gateway-release.ts";

@@ -8,7 +8,7 @@
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { isQuorateError } from "../../errors.ts";
 import { readOf } from "../../recipes/requests.ts";
-import { errStalled } from "../../replica/leadership.ts";
+import { errStalled } from "../../replica/cluster/leadership.ts";
 import type { Member } from "../../replica/member.ts";
 import type { V2Result } from "../../store/v2-tree/v2-command.ts";
 import { LongListing } from "../../store/v2-tree/v2-listing.ts";

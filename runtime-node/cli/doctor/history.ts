@@ -1,5 +1,5 @@
 /** Reports how far back the history reaches and how much memory it takes, by the metrics of a member. */
-import { budgetBytes } from "../../../core/replica/history-budget.ts";
+import { budgetBytes } from "../../../core/replica/space/history-budget.ts";
 import { humanBytes } from "../commands/cluster/snapshot-status.ts";
 import type { Finding } from "./finding.ts";
 

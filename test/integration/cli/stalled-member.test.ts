@@ -5,7 +5,7 @@ import { type RequestListener, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { errStalled } from "../../../core/replica/leadership.ts";
+import { errStalled } from "../../../core/replica/cluster/leadership.ts";
 import { QUORATE_SCRIPT } from "../../support/servers/start-quorate.ts";
 
 const STATUS = "/v3/maintenance/status";

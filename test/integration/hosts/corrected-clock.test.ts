@@ -10,7 +10,7 @@ import { v2Routes } from "../../../core/api/v2/routes.ts";
 import { createRunners } from "../../../core/leader/create-runners.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import { Replica } from "../../../core/replica/replica.ts";
-import { Solo } from "../../../core/replica/solo.ts";
+import { Solo } from "../../../core/replica/consensus/solo.ts";
 import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { STARTED_AT, randomBytes, storeOptions } from "../../../testing/memory-member.ts";
 import { VirtualTime } from "../../../testing/virtual-time.ts";

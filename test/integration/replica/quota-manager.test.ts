@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { EMPTY, ascii } from "../../../core/bytes/bytes.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf } from "../../../core/recipes/requests.ts";
 import type { CommandBody, Operation } from "../../../core/store/command.ts";
-import type { AutoCompactionPolicy } from "../../../core/replica/auto-compaction.ts";
+import type { AutoCompactionPolicy } from "../../../core/replica/space/auto-compaction.ts";
 import { DEFAULT, Host, QUOTA_BYTES, TICK_MS, VALUE, keyOf } from "../../support/members/small-member.ts";
 
 let host: Host;

@@ -8,7 +8,7 @@ import { MemoryNetwork, type MemoryTransport } from "../../support/members/memor
 import { EMPTY, ascii } from "../../../core/bytes/bytes.ts";
 import type { CommandBody } from "../../../core/store/command.ts";
 import { ONE_COMMAND } from "../../../core/store/sessions.ts";
-import { RaftConsensus } from "../../../core/replica/raft-consensus.ts";
+import { RaftConsensus } from "../../../core/replica/consensus/raft-consensus.ts";
 import { Replica } from "../../../core/replica/replica.ts";
 
 const SECOND = 1_000;

@@ -1,7 +1,7 @@
 /** A member must keep understanding the facts in the fixture, because peers of earlier releases report them during a rolling upgrade. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { parseMemberFacts } from "../../../core/replica/member-facts.ts";
+import { parseMemberFacts } from "../../../core/replica/cluster/member-facts.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const reported: unknown = JSON.parse(readFileSync(new URL("../../support/releases/member-facts.json", import.meta.url), "utf8"));

@@ -1,4 +1,4 @@
-/** Requests at a follower when the leader's machine fails without closing its connections: see core/replica/leader-calls.ts. */
+/** Requests at a follower when the leader's machine fails without closing its connections: see core/replica/cluster/leader-calls.ts. */
 import { expect, test } from "vitest";
 import { isLeaderless } from "../../../core/api/v1/framework/leaderless.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";

@@ -1,7 +1,7 @@
 /** The size of the records of idempotency keys, and their share of the quota. */
 import { expect, test } from "vitest";
 import { AuthorisedMember } from "../../../core/access/authorised-member.ts";
-import { judgeRecords, recordBytes } from "../../../core/replica/record-space.ts";
+import { judgeRecords, recordBytes } from "../../../core/replica/space/record-space.ts";
 import { senderOf } from "../../../core/api/v1/idempotency/idempotency-key.ts";
 import { sha256 } from "../../../core/bytes/digest.ts";
 import { DEDUP_PREFIX } from "../../../core/recipes/dedup.ts";

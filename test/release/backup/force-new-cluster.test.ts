@@ -6,7 +6,7 @@ import { FileLogStorage } from "../../../adapters/file-storage/file-log-storage.
 import { NodeFileSystem } from "../../../adapters/file-storage/node-file-system.ts";
 import { applyChange, encodeConfig } from "../../../core/raft/config-change.ts";
 import type { Config, Entry } from "../../../core/raft/types.ts";
-import { type MemberMeta, parseMemberMeta } from "../../../core/replica/consensus-port.ts";
+import { type MemberMeta, parseMemberMeta } from "../../../core/replica/consensus/consensus-port.ts";
 import type { Recovered } from "../../../core/replica/log-storage-port.ts";
 import { encodeCommand } from "../../../core/store/command-codec.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";

@@ -1,7 +1,7 @@
 /** The history budget needs about 100 MiB of writes in each test. */
 import { beforeEach, describe, expect, test } from "vitest";
 import { ascii } from "../../../core/bytes/bytes.ts";
-import { historyBytes } from "../../../core/replica/history-budget.ts";
+import { historyBytes } from "../../../core/replica/space/history-budget.ts";
 import { DEFAULT, Host, keyOf } from "../../support/members/small-member.ts";
 
 let host: Host;

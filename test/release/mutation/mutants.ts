@@ -13,7 +13,7 @@ export const BUGS: readonly Mutant[] = [
     what: "a forwarded write is sent again after a timeout, although it may have succeeded",
     edits: [
       {
-        file: "core/replica/leadership.ts",
+        file: "core/replica/cluster/leadership.ts",
         find: 'const SAFE_TO_RETRY = new Set(["noLeader", "notLeader", "notSent"]);',
         replace: 'const SAFE_TO_RETRY = new Set(["noLeader", "notLeader", "notSent", "timeout"]);',
       },
@@ -62,7 +62,7 @@ export const BUGS: readonly Mutant[] = [
     what: "a checkpoint contains the time that has passed, not the time that is left",
     edits: [
       {
-        file: "core/replica/lessor.ts",
+        file: "core/replica/leases/lessor.ts",
         find: "batch.push([id, Math.round(left)]);",
         replace: "batch.push([id, Math.round(lease.ttlSeconds * 1000 - left)]);",
       },
@@ -106,7 +106,7 @@ export const BUGS: readonly Mutant[] = [
     what: "a renewal does not reset the checkpoint",
     edits: [
       {
-        file: "core/replica/lessor.ts",
+        file: "core/replica/leases/lessor.ts",
         find: "while (lease.remainingMs !== null || [...this.#pendingCheckpoints].some((ids) => ids.has(id))) {",
         replace: "while (lease.ttlSeconds === 0) {",
       },
@@ -117,7 +117,7 @@ export const BUGS: readonly Mutant[] = [
     what: "a lease can be renewed while it is being revoked",
     edits: [
       {
-        file: "core/replica/lessor.ts",
+        file: "core/replica/leases/lessor.ts",
         find: "if (lease === undefined || lease.v2 || this.#deadlineOf(lease) === undefined) throw errLeaseNotFound();",
         replace: "if (lease === undefined || lease.v2) throw errLeaseNotFound();",
       },
@@ -128,7 +128,7 @@ export const BUGS: readonly Mutant[] = [
     what: "an expired lease is never revoked if the first proposal fails",
     edits: [
       {
-        file: "core/replica/lessor.ts",
+        file: "core/replica/leases/lessor.ts",
         find: "if (leaderTerm() !== null) this.#deadlines.set(id, clock.monotonicMs() + REVOKE_RETRY_MS);",
         replace: "",
       },
@@ -294,7 +294,7 @@ export const BUGS: readonly Mutant[] = [
     what: "a member that is being removed is disconnected before the removal is committed",
     edits: [
       {
-        file: "core/replica/raft-consensus.ts",
+        file: "core/replica/consensus/raft-consensus.ts",
         find: "const others = membersOf(current).filter((id) => id !== this.identity.memberId);",
         replace: "const others = membersOf({ ...current, outgoing: [] }).filter((id) => id !== this.identity.memberId);",
       },
@@ -304,20 +304,24 @@ export const BUGS: readonly Mutant[] = [
     id: "member-old-start-counts",
     what: "messages from an earlier boot of a peer are accepted after a later boot was published",
     edits: [
-      { file: "core/replica/raft-consensus.ts", find: "if (message.boot < (this.#published.get(from) ?? 0)) return true;", replace: "" },
+      {
+        file: "core/replica/consensus/raft-consensus.ts",
+        find: "if (message.boot < (this.#published.get(from) ?? 0)) return true;",
+        replace: "",
+      },
     ],
   },
   {
     id: "member-older-start-publishes",
     what: "a delayed request from an earlier boot overwrites the current member metadata",
-    edits: [{ file: "core/replica/published-attributes.ts", find: "isFromBeforeRestart || isFromCopy", replace: "isFromCopy" }],
+    edits: [{ file: "core/replica/cluster/published-attributes.ts", find: "isFromBeforeRestart || isFromCopy", replace: "isFromCopy" }],
   },
   {
     id: "member-read-joins-running-round",
     what: "a read is confirmed by a request that was sent before it began",
     edits: [
       {
-        file: "core/replica/read-rounds.ts",
+        file: "core/replica/consensus/read-rounds.ts",
         find: "if (this.#round !== null) return wait((this.#next ??= this.#later()));",
         replace: "if (this.#round !== null) return wait(this.#round);",
       },
@@ -328,7 +332,7 @@ export const BUGS: readonly Mutant[] = [
     what: "a member is refused when it connects again with the same boot number",
     edits: [
       {
-        file: "core/replica/admission.ts",
+        file: "core/replica/cluster/admission.ts",
         find: "if (isOtherDisk(newest, diskId) || boot < Math.max(newest.boot ?? 0, this.#boots.get(id) ?? 0)) {",
         replace: "if (isOtherDisk(newest, diskId) || boot <= Math.max(newest.boot ?? 0, this.#boots.get(id) ?? 0)) {",
       },
@@ -339,7 +343,7 @@ export const BUGS: readonly Mutant[] = [
     what: "the only voter answers reads before it has applied what earlier leaders committed",
     edits: [
       {
-        file: "core/replica/raft-consensus.ts",
+        file: "core/replica/consensus/raft-consensus.ts",
         find: "if (this.#alone && this.#applied >= this.#servesFrom) return undefined;",
         replace: "if (this.#alone) return undefined;",
       },
@@ -709,7 +713,7 @@ export const BUGS: readonly Mutant[] = [
     what: "the state-machine version is raised before all members report that they support it",
     edits: [
       {
-        file: "core/replica/version-monitor.ts",
+        file: "core/replica/cluster/version-monitor.ts",
         find: "const members = consensus.members();",
         replace: "const members = consensus.members().filter(({ meta }) => meta.rules !== undefined);",
       },
@@ -729,14 +733,14 @@ export const BUGS: readonly Mutant[] = [
   {
     id: "snapshot-applied-twice",
     what: "a snapshot that is offered again while it arrives is installed twice",
-    edits: [{ file: "core/replica/snapshot-transfer.ts", find: "if (this.#wanted === meta.id) return;", replace: "" }],
+    edits: [{ file: "core/replica/consensus/snapshot-transfer.ts", find: "if (this.#wanted === meta.id) return;", replace: "" }],
   },
   {
     id: "snapshot-configuration-of-today",
     what: "a snapshot contains the latest configuration, not that of its index",
     edits: [
       {
-        file: "core/replica/raft-consensus.ts",
+        file: "core/replica/consensus/raft-consensus.ts",
         find: "const { index: configIndex, config } = must(node.configAt(meta.index), () => `the configuration at index ${meta.index} is not known`);",
         replace: "const { index: configIndex, current: config } = this.#config;",
       },
@@ -762,7 +766,7 @@ export const BUGS: readonly Mutant[] = [
   {
     id: "snapshot-resumes-at-wrong-byte",
     what: "a snapshot transfer that was interrupted continues one chunk too early",
-    edits: [{ file: "core/replica/raft-consensus.ts", find: "skip = Math.max(0, skip - chunk.length);", replace: "skip = 0;" }],
+    edits: [{ file: "core/replica/consensus/raft-consensus.ts", find: "skip = Math.max(0, skip - chunk.length);", replace: "skip = 0;" }],
   },
   {
     id: "snapshot-sessions-reversed",
@@ -779,7 +783,11 @@ export const BUGS: readonly Mutant[] = [
     id: "snapshot-transfer-accepts-part",
     what: "a snapshot is installed although a part of it did not arrive",
     edits: [
-      { file: "core/replica/snapshot-transfer.ts", find: "if (offset !== size) throw errSnapshotSize(from, offset, size);", replace: "" },
+      {
+        file: "core/replica/consensus/snapshot-transfer.ts",
+        find: "if (offset !== size) throw errSnapshotSize(from, offset, size);",
+        replace: "",
+      },
     ],
   },
   {

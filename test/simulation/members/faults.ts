@@ -1,6 +1,6 @@
 /** Injects faults and operator actions at random times. The swarm options of the run determine how often each kind occurs. */
 import { isVoter, membersOf } from "../../../core/raft/config-change.ts";
-import { type MemberMeta, parseMemberMeta } from "../../../core/replica/consensus-port.ts";
+import { type MemberMeta, parseMemberMeta } from "../../../core/replica/consensus/consensus-port.ts";
 import type { SeededRandom } from "../../support/random/seeded-random.ts";
 import type { Member } from "./member.ts";
 import type { Simulation } from "./simulation.ts";

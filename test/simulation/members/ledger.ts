@@ -14,8 +14,8 @@ import {
   type ConsensusStatus,
   type Proposed,
   parseMemberMeta,
-} from "../../../core/replica/consensus-port.ts";
-import type { RaftConsensus } from "../../../core/replica/raft-consensus.ts";
+} from "../../../core/replica/consensus/consensus-port.ts";
+import type { RaftConsensus } from "../../../core/replica/consensus/raft-consensus.ts";
 import { decodeCommand } from "../../../core/store/command-codec.ts";
 import type { Command } from "../../../core/store/command.ts";
 import { demand } from "../violation.ts";

@@ -10,7 +10,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     what: "the term is not written when entries are written with it",
     edits: [
       {
-        file: "core/replica/log-writer.ts",
+        file: "core/replica/consensus/log-writer.ts",
         find: "const batch = hard === undefined ? { entries }",
         replace: "const batch = hard === undefined || entries.length > 0 ? { entries }",
       },
@@ -21,7 +21,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     what: "a snapshot is taken after its index was noted",
     edits: [
       {
-        file: "core/replica/snapshot-taker.ts",
+        file: "core/replica/consensus/snapshot-taker.ts",
         find: "    const frozen = store.freeze(position());\n    try {\n      const meta",
         replace:
           "    await this.#options.pause();\n    const frozen = store.freeze({ ...position(), index, term });\n    try {\n      const meta",
@@ -71,7 +71,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     what: "a keep-alive is acknowledged without confirming that this member still leads",
     edits: [
       {
-        file: "core/replica/lessor.ts",
+        file: "core/replica/leases/lessor.ts",
         find: "    await readBarrier();\n    const term = ",
         replace: "    const term = ",
       },
@@ -158,7 +158,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     what: "an empty disk under an old id is accepted",
     edits: [
       {
-        file: "core/replica/admission.ts",
+        file: "core/replica/cluster/admission.ts",
         find: 'return known !== undefined && known !== "0" && known !== diskId;',
         replace: 'return known !== undefined && known === "0" && known !== diskId;',
       },
@@ -180,12 +180,12 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     what: "a joining member's partial log is taken for that of a single member",
     edits: [
       {
-        file: "core/replica/log-beginning.ts",
+        file: "core/replica/consensus/log-beginning.ts",
         find: "if (hard.vote !== memberId || entries.some",
         replace: "if (entries.some",
       },
       {
-        file: "core/replica/log-beginning.ts",
+        file: "core/replica/consensus/log-beginning.ts",
         find: "if (snapshot !== null && !isOwnAlone(snapshot.config, memberId)) return null;",
         replace:
           "if (snapshot !== null && (snapshot.config.voters.length === 0 || snapshot.config.meta[memberId] !== undefined)) return null;",
@@ -208,7 +208,7 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
     what: "a request to a stopped member throws",
     edits: [
       {
-        file: "core/replica/raft-consensus.ts",
+        file: "core/replica/consensus/raft-consensus.ts",
         find: "this.#host?.answer(from, request) ?? Promise.reject(errStopped())",
         replace: "this.#host!.answer(from, request)",
       },

@@ -6,7 +6,7 @@ import { v1Routes } from "../../../core/api/v1/routes.ts";
 import { RUNNER_TICK_MS, createRunners } from "../../../core/leader/create-runners.ts";
 import { type V1Deps, v1Services } from "../../../core/api/v1/framework/services.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
-import type { SeenFacts } from "../../../core/replica/member-facts.ts";
+import type { SeenFacts } from "../../../core/replica/cluster/member-facts.ts";
 import { STARTED_AT, storeOptions, randomBytes } from "../../../testing/memory-member.ts";
 import type { Handler } from "../../../testing/test-network.ts";
 import { TestOutbound } from "../../../testing/test-outbound.ts";

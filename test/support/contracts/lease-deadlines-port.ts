@@ -1,6 +1,6 @@
 /** The contract of lease deadlines. Each implementation's test file calls `leaseDeadlinesContract`. */
 import { describe, expect, test } from "vitest";
-import type { LeaseDeadlines } from "../../../core/replica/lease-deadlines-port.ts";
+import type { LeaseDeadlines } from "../../../core/replica/leases/lease-deadlines-port.ts";
 
 const expired = (clock: LeaseDeadlines, now: number): string[] => {
   const ids: string[] = [];

@@ -13,7 +13,7 @@ import { errNoLeader, errTimeout } from "../../../core/errors.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
 import { readOf } from "../../../core/recipes/requests.ts";
 import type { Member } from "../../../core/replica/member.ts";
-import { RaftConsensus } from "../../../core/replica/raft-consensus.ts";
+import { RaftConsensus } from "../../../core/replica/consensus/raft-consensus.ts";
 import { Replica } from "../../../core/replica/replica.ts";
 import type { KeyValue, LeaseId } from "../../../core/store/command.ts";
 import type { RevisionRecord } from "../../../core/store/version-store-port.ts";

@@ -5,11 +5,11 @@ import { MemoryNetwork, MemoryTransport } from "./memory-transport.ts";
 import { type Bytes, ascii } from "../../../core/bytes/bytes.ts";
 import { putOp, txnOf } from "../../../core/recipes/requests.ts";
 import type { Operation } from "../../../core/store/command.ts";
-import type { AutoCompactionPolicy } from "../../../core/replica/auto-compaction.ts";
-import type { MemberAttributes } from "../../../core/replica/membership.ts";
-import { RaftConsensus } from "../../../core/replica/raft-consensus.ts";
+import type { AutoCompactionPolicy } from "../../../core/replica/space/auto-compaction.ts";
+import type { MemberAttributes } from "../../../core/replica/cluster/membership.ts";
+import { RaftConsensus } from "../../../core/replica/consensus/raft-consensus.ts";
 import { Replica } from "../../../core/replica/replica.ts";
-import { Solo } from "../../../core/replica/solo.ts";
+import { Solo } from "../../../core/replica/consensus/solo.ts";
 
 export const QUOTA_BYTES = 100_000;
 export const TICK_MS = 100;

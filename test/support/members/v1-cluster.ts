@@ -7,7 +7,7 @@ import { serveFetch } from "../../../core/api/http/exchange-fetch.ts";
 import { Pipeline } from "../../../core/api/http/pipeline.ts";
 import { v1Routes } from "../../../core/api/v1/routes.ts";
 import { Xoshiro128 } from "../../../core/raft/prng.ts";
-import type { SeenFacts } from "../../../core/replica/member-facts.ts";
+import type { SeenFacts } from "../../../core/replica/cluster/member-facts.ts";
 import type { Member } from "../../../core/replica/member.ts";
 import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { STARTED_AT, storeOptions, randomBytes } from "../../../testing/memory-member.ts";

@@ -151,7 +151,7 @@ function undocumented({ path, text }: SourceFile): string[] {
 /** Ports without a contract test, with the reason. */
 const NO_SUITE: Readonly<Record<string, string>> = {
   "core/replica/clock-port.ts": "returns only two numbers from the host",
-  "core/replica/consensus-port.ts": "Solo and Raft have different rules for proposals, and each has its own tests",
+  "core/replica/consensus/consensus-port.ts": "Solo and Raft have different rules for proposals, and each has its own tests",
   "core/recipes/push/outbound-port.ts": "what it may reach differs by platform: see adapters/outbound and test/system/worker/push.test.ts",
   "core/api/metrics-port.ts": "returns a single text, which test/system/node/process.test.ts and the conformance cases check",
 };

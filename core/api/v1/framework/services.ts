@@ -10,7 +10,7 @@ import type { OpenRequests } from "../../http/open-requests.ts";
 import type { HostWithSemaphore } from "../../../recipes/permits.ts";
 import { KeyedSemaphore } from "../../../flow/semaphore.ts";
 import type { ClusterEvent, NamespaceAlarm } from "../history/cluster-event-log.ts";
-import { judgeRecords } from "../../../replica/record-space.ts";
+import { judgeRecords } from "../../../replica/space/record-space.ts";
 import type { SchemaHost } from "../operations/config/schema-checks.ts";
 import { QueueIndexes } from "../operations/queues/queue-indexes.ts";
 import { scheduleList } from "../../../local-store/scheduled-steps.ts";

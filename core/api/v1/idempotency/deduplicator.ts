@@ -12,7 +12,7 @@ import { recordsOfCaller } from "./caller-records.ts";
 import { mayWriteDedupKeys, refuseRepeat } from "./earlier-releases.ts";
 import { IDEMPOTENCY_KEY, commandSessions, isRequestId, leaseOfSession, replySession, withEitherFingerprint } from "./idempotency-key.ts";
 import { planDeduplication } from "./plan.ts";
-import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "../../../replica/record-space.ts";
+import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "../../../replica/space/record-space.ts";
 import { type Delivery, RepeatedRequests } from "./repeated-requests.ts";
 
 interface KeyedRequest {

@@ -3,7 +3,7 @@
  * deduplicate it, and returning that error would report a completed write as failed.
  */
 import { type QuorateError, errLeaseExists, errResultNotKept, isReason } from "../../../errors.ts";
-import { isStoreFull, refusalCommand } from "../../../replica/capacity.ts";
+import { isStoreFull, refusalCommand } from "../../../replica/space/capacity.ts";
 import type { Member, ProposalAttributes } from "../../../replica/member.ts";
 import type {
   Applied,

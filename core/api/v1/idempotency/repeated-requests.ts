@@ -16,7 +16,7 @@ import { overlay } from "../../../overlay.ts";
 import type { Store } from "../../../recipes/client-port.ts";
 import { afterWrite, isTransient, isUnknown } from "../../../recipes/retry.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
-import { isStoreFull } from "../../../replica/capacity.ts";
+import { isStoreFull } from "../../../replica/space/capacity.ts";
 import type { RequestResult, CommandSession } from "../../../store/command.ts";
 import { formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";

@@ -1,7 +1,7 @@
 /** The lease of a key that is written with `ttl`. All deliveries of a repeated request share it, so one of them cannot simply revoke it. */
 import { errBadField, isQuorateError } from "../../../errors.ts";
 import { randomLease } from "../../../recipes/session/session.ts";
-import { isStoreFull } from "../../../replica/capacity.ts";
+import { isStoreFull } from "../../../replica/space/capacity.ts";
 import type { CommandSession, LeaseId, TxnExtras } from "../../../store/command.ts";
 import { mayHaveHappened } from "../../../replica/unknown-outcome.ts";
 import type { Call } from "../framework/operation.ts";

@@ -3,7 +3,7 @@
  * of commands are sent with one write per stream, and encoded once for all of them.
  */
 import { errInvalidAuthToken, errNotForLearner } from "../../../errors.ts";
-import { errStalled } from "../../../replica/leadership.ts";
+import { errStalled } from "../../../replica/cluster/leadership.ts";
 import type { Member } from "../../../replica/member.ts";
 import type { Authenticator } from "../../../access/authenticator.ts";
 import { SecretFilter } from "../../../access/secret-filter.ts";

@@ -1,7 +1,7 @@
 /** Finds all settings that a store lacks for an app, so that one restart is enough. */
 import type { IncidentReport } from "../../../../core/health/incident-report.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
-import type { SharedSettings } from "../../../../core/replica/shared-settings.ts";
+import type { SharedSettings } from "../../../../core/replica/cluster/shared-settings.ts";
 import type { Cluster } from "../../../connection/cluster.ts";
 import { CommandError } from "../../../exit-codes.ts";
 

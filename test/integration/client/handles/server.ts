@@ -4,7 +4,7 @@ import { createApp } from "../../../../core/api/app/create-app.ts";
 import { v1Routes } from "../../../../core/api/v1/routes.ts";
 import type { Member } from "../../../../core/replica/member.ts";
 import { Replica } from "../../../../core/replica/replica.ts";
-import { Solo } from "../../../../core/replica/solo.ts";
+import { Solo } from "../../../../core/replica/consensus/solo.ts";
 import { VersionTotaller } from "../../../../core/store/mvcc/version-totals.ts";
 import { renewedSnapshot } from "../../../../core/store/snapshot/renewed-snapshot.ts";
 import { SnapshotCursor } from "../../../../core/store/snapshot/snapshot-cursor.ts";

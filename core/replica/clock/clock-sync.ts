@@ -1,0 +1,217 @@
+/**
+ * Synchronises the store's clock (see store-clock.ts) across members and restarts. Followers poll the leader for the time, and report their
+ * wall clocks to it. The leader follows the median of all wall clocks, so a minority of wrong ones has no effect, whichever member leads.
+ * After a restart of all members, the time begins at the wall clock.
+ */
+import { errNotLeader } from "../../errors.ts";
+import type { NodeId, Term } from "../../raft/types.ts";
+import { type ClockCorrections, timeOfDay } from "../../store/clock-corrections.ts";
+import type { StateMachine } from "../../store/state-machine.ts";
+import type { Clock } from "../clock-port.ts";
+import { ClockRecorder, type ClockRecorderOptions } from "./clock-recorder.ts";
+import { StoreClock } from "./store-clock.ts";
+
+export interface ClockSyncOptions extends Pick<ClockRecorderOptions, "write"> {
+  readonly clock: Clock;
+  /** Whether the platform keeps the wall clock right. The time of the store then follows it, also while the member sleeps. */
+  readonly isClockRight: boolean;
+  readonly store: Pick<StateMachine, "clockMs" | "clockCorrections">;
+  /** The term in which this member leads; null if it does not. */
+  readonly leaderTerm: () => Term | null;
+  /** Whether all entries of earlier terms are applied here. */
+  readonly isCaughtUp: () => boolean;
+  readonly memberCount: () => number;
+  /** See `Leadership.call`. */
+  readonly callLeader: (request: unknown, here: () => Promise<unknown>) => Promise<unknown>;
+  readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
+}
+
+/** The leader's answer to a poll. */
+interface TimeAnswer {
+  /** Both are the timestamp. A member of 0.10 needs both, and may answer an earlier `commandMs`. */
+  readonly commandMs: number;
+  readonly dueMs: number;
+  /** The time of day. A leader that omits it uses the timestamp as such. */
+  readonly timeMs: number;
+  /** When it was sent: the leader's term, and its monotonic clock. */
+  readonly term: Term;
+  readonly at: number;
+}
+
+/** A follower's reaction to an answer. A poll can wait for a leader for seconds, so a reading that it carried would be of unknown age. */
+interface Report extends Pick<TimeAnswer, "term" | "at"> {
+  readonly wallMs: number;
+}
+
+/** The state of a leader in one term. */
+interface Leading {
+  readonly term: Term;
+  /** On the monotonic clock. */
+  readonly since: number;
+  /** By follower: its wall clock, and when that was read, on the monotonic clock. */
+  readonly reports: Map<NodeId, { readonly wallMs: number; readonly at: number }>;
+  readonly recorder: ClockRecorder;
+}
+
+/** How often followers poll the leader for the time. */
+const POLL_INTERVAL_MS = 10_000;
+/** For how long a report counts, and a new leader waits for the first ones. */
+const REPORT_MS = 2.5 * POLL_INTERVAL_MS;
+/** A report counts if it arrives this soon after the answer. The leader prefers its own clock if that is as close as this to the median. */
+const AGREEMENT_MS = 1_000;
+/** Skew between the store's time and the wall clock above which a warning is logged. */
+const SKEW_MS_MAX = 60_000;
+
+export class ClockSync {
+  readonly #options: ClockSyncOptions;
+  readonly #clock: StoreClock;
+  /** Whether the clock continues the time of a leader. Otherwise every reading starts from the log and the wall clock. */
+  #isRunning = false;
+  #leading: Leading | undefined;
+  #polledAt = -Infinity;
+  /** The corrections as of the last poll. */
+  #polledWith: ClockCorrections | undefined;
+  /** Whether the current skew was logged. */
+  #loggedSkew = false;
+
+  constructor(options: ClockSyncOptions) {
+    this.#options = options;
+    this.#clock = new StoreClock(options.clock);
+  }
+
+  /** See `Member.time`. */
+  now(): number {
+    return this.#read().timeMs;
+  }
+
+  /** See `Member.aheadMs`. */
+  aheadMs(): number {
+    const { logMs, timeMs } = this.#read();
+    return logMs - timeMs;
+  }
+
+  /** The timestamp for a command. It never goes back, so it also measures durations. */
+  logMs(): number {
+    return this.#read().logMs;
+  }
+
+  /**
+   * Answers the poll of a follower.
+   * @param poll unvalidated; may be a `Report`
+   * @throws QuorateError notLeader if the time is not known yet
+   */
+  answer(from: NodeId, poll: unknown): TimeAnswer {
+    const { timeMs, logMs } = this.#read();
+    const term = this.#options.leaderTerm();
+    if (!this.#isRunning || term === null) throw errNotLeader();
+    const now = Math.floor(this.#options.clock.monotonicMs());
+    const report = (poll ?? {}) as Report;
+    const roundTripMs = now - report.at;
+    if (report.term === term && Number.isSafeInteger(report.wallMs) && roundTripMs >= 0 && roundTripMs <= AGREEMENT_MS)
+      this.#leadingIn(term).reports.set(from, { wallMs: report.wallMs, at: now - roundTripMs / 2 });
+    return { commandMs: logMs, dueMs: logMs, timeMs, term, at: now };
+  }
+
+  /** Call this several times a second. */
+  tick(): void {
+    const { clock, isClockRight, leaderTerm, isCaughtUp } = this.#options;
+    const term = leaderTerm();
+    if (term === null) return isClockRight ? undefined : this.#pollLeader(clock.monotonicMs());
+    if (!isCaughtUp()) return;
+    const leading = this.#leadingIn(term);
+    const read = this.#read();
+    if (!isClockRight) {
+      leading.recorder.observe(read, this.#follow(leading));
+      this.#compare(read.timeMs);
+    } else if (read.logMs > read.timeMs) leading.recorder.observe(read, 0); // the state was restored from a store with a wrong clock
+    leading.recorder.flush(clock.monotonicMs());
+  }
+
+  #read(): StoreClock {
+    if (this.#isRunning) this.#clock.advance(this.#options.store.clockMs);
+    else this.#start();
+    return this.#clock;
+  }
+
+  /** No member has measured the time since the last command, so it comes from the wall clock. */
+  #start(): void {
+    const { clock, store, isClockRight, leaderTerm, isCaughtUp } = this.#options;
+    const [wallMs, logMs] = [clock.wallMs(), store.clockMs];
+    if (isClockRight) {
+      this.#clock.set({ timeMs: Math.max(wallMs, logMs), logMs });
+      return void this.#clock.follow(wallMs);
+    }
+    const lastMs = timeOfDay(store.clockCorrections, logMs);
+    this.#clock.set({ timeMs: Math.max(wallMs, lastMs), logMs });
+    const term = leaderTerm();
+    if (term === null || !isCaughtUp()) return;
+    this.#isRunning = true;
+    const leading = this.#leadingIn(term);
+    leading.recorder.observe(this.#clock, Math.max(0, wallMs - lastMs) + this.#follow(leading));
+  }
+
+  #leadingIn(term: Term): Leading {
+    if (this.#leading?.term === term) return this.#leading;
+    const { clock, store, write } = this.#options;
+    const recorder = new ClockRecorder({ stored: () => store.clockCorrections, write });
+    return (this.#leading = { term, since: clock.monotonicMs(), reports: new Map(), recorder });
+  }
+
+  /** Follows the median of the wall clocks. @returns see `StoreClock.follow` */
+  #follow({ since, reports }: Leading): number {
+    const { clock, memberCount, onNotice } = this.#options;
+    const [now, ownMs, { timeMs }] = [clock.monotonicMs(), clock.wallMs(), this.#clock];
+    for (const [from, { at }] of reports) if (now - at > REPORT_MS) reports.delete(from);
+    const times = [ownMs, ...[...reports.values()].map(({ wallMs, at }) => wallMs + now - at)];
+    // Members that have not had time to report count as agreeing with the previous leader.
+    while (now - since < REPORT_MS && times.length < memberCount()) times.push(timeMs);
+    times.sort((a, b) => a - b);
+    // Of two in the middle, the one that changes less.
+    const [lowMs, highMs] = [times[(times.length - 1) >> 1]!, times[times.length >> 1]!];
+    const medianMs = timeMs - lowMs < highMs - timeMs ? lowMs : highMs;
+    const stepMs = this.#clock.follow(Math.abs(medianMs - ownMs) <= AGREEMENT_MS ? ownMs : medianMs);
+    if (Math.abs(stepMs) >= SKEW_MS_MAX)
+      onNotice("warn", `the clock of the cluster was set ${stepMs < 0 ? "back" : "forward"} by ${inWords(Math.abs(stepMs))}`, { stepMs });
+    return stepMs;
+  }
+
+  /** Logs when the wall clock of this machine is far from the store's time, and when they agree again. */
+  #compare(timeMs: number): void {
+    const { clock, onNotice } = this.#options;
+    const aheadMs = timeMs - clock.wallMs();
+    const apartMs = Math.abs(aheadMs);
+    // Hysteresis, so that a skew near the threshold is not logged repeatedly.
+    if (apartMs >= SKEW_MS_MAX / (this.#loggedSkew ? 2 : 1) === this.#loggedSkew) return;
+    this.#loggedSkew = !this.#loggedSkew;
+    if (!this.#loggedSkew) return onNotice("info", "the clock of this machine and that of the cluster agree again");
+    onNotice(
+      "warn",
+      `the clock of this machine is ${inWords(apartMs)} ${aheadMs > 0 ? "behind" : "ahead of"} that of the cluster, which follows the ` +
+        "majority of its members. Correct the clocks that are wrong",
+      { aheadMs },
+    );
+  }
+
+  /** Adopts the leader's time, and reports the wall clock: regularly, and at once after a correction. */
+  #pollLeader(now: number): void {
+    const { clock, store, callLeader, leaderTerm } = this.#options;
+    if (now - this.#polledAt < POLL_INTERVAL_MS && store.clockCorrections === this.#polledWith) return;
+    [this.#polledAt, this.#polledWith] = [now, store.clockCorrections];
+    // If there is no leader now, the next poll tries again.
+    const call = (time: true | Report): Promise<unknown> => callLeader({ time }, () => Promise.resolve({})).catch(() => ({}));
+    void call(true).then((answer) => {
+      const { dueMs, timeMs = dueMs, term, at } = (answer ?? {}) as Partial<TimeAnswer>;
+      if (leaderTerm() !== null || !Number.isSafeInteger(dueMs) || !Number.isSafeInteger(timeMs)) return;
+      this.#clock.set({ timeMs: timeMs!, logMs: dueMs! });
+      this.#isRunning = true;
+      this.#compare(timeMs!);
+      if (term !== undefined && at !== undefined) void call({ wallMs: Math.floor(clock.wallMs()), term, at });
+    });
+  }
+}
+
+function inWords(ms: number): string {
+  const minutes = Math.round(ms / 60_000);
+  if (minutes < 120) return `${minutes} min`;
+  return minutes < 48 * 60 ? `${Math.round(minutes / 60)} hours` : `${Math.round(minutes / 60 / 24)} days`;
+}
