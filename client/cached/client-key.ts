@@ -2,7 +2,7 @@
 import type { RecipeContext, Store } from "../../core/recipes/client-port.ts";
 import { unlessAborted, within } from "../../core/recipes/scope.ts";
 import type { HttpStore } from "../transport/http-store.ts";
-import { cacheKey } from "./cache-table.ts";
+import { cacheKey } from "./cache-key.ts";
 
 const TOKEN_TIMEOUT_MS = 1_000;
 

@@ -1,4 +1,5 @@
 /** A rate limiter that can reserve tokens in blocks to save requests, and has a fallback for when the store is unavailable. */
+import { BoundedMap } from "../../core/bounded-map.ts";
 import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
@@ -60,10 +61,10 @@ export class Limiter {
   readonly #rule: Rule | undefined;
   readonly #forMs: number;
   readonly #timeoutMs: number;
-  readonly #blocks = new Map<string, Block>();
+  readonly #blocks = new BoundedMap<string, Block>(SUBJECTS_MAX);
   /** The request in flight for each subject. Other calls wait for the block that it reserves. */
   readonly #inFlight: SharedRequests<LimiterAnswer>;
-  readonly #local = new Map<string, Arrival>();
+  readonly #local = new BoundedMap<string, Arrival>(SUBJECTS_MAX);
 
   /** Creates a limiter, without sending a request. @throws QuorateError `badField` */
   constructor(context: RecipeContext, name: string, options: LimiterOptions = {}) {
@@ -163,7 +164,7 @@ export class Limiter {
         until,
       });
       // Counted from before the request, because the store took them later.
-      if (taken > n) remember(this.#blocks, subject, { left: taken - n, untilMs: sentMs + this.#forMs, beyond: remaining });
+      if (taken > n) this.#blocks.set(subject, { left: taken - n, untilMs: sentMs + this.#forMs, beyond: remaining });
       return { ok, remaining: remaining + Math.max(taken - n, 0), retryAfterMs, by: "store" };
     } catch (error) {
       if (!isTransient(error)) throw error;
@@ -186,7 +187,7 @@ export class Limiter {
     if (onError === "allow") return { ok: true, remaining: 0, retryAfterMs: 0, by: "error" };
     if (onError === "deny") return { ok: false, remaining: 0, retryAfterMs: RETRY_MS, by: "error" };
     const { ok, remaining, retryAfterMs, next } = take(rateOf(onError.local), this.#local.get(subject), host.monotonicMs(), n);
-    if (next !== null) remember(this.#local, subject, next);
+    if (next !== null) this.#local.set(subject, next);
     return { ok, remaining, retryAfterMs, by: "error" };
   }
 }
@@ -206,11 +207,4 @@ function checkOptions(options: LimiterOptions): void {
     throw errBadField("onError", `onError must be "allow", "deny" or { local }; it is ${JSON.stringify(onError)}`);
   refuseUnknown("onError", onError, ["local"]);
   refuseUnknownInRule(onError.local);
-}
-
-/** Sets an entry, and evicts the least recently set one if the map is full. */
-function remember<T>(map: Map<string, T>, subject: string, value: T): void {
-  map.delete(subject);
-  map.set(subject, value);
-  if (map.size > SUBJECTS_MAX) map.delete(map.keys().next().value!);
 }

@@ -1,6 +1,6 @@
 /** Gives each request the current configuration. */
 import type { MiddlewareHandler } from "hono";
-import { cacheKey } from "../cached/cache-table.ts";
+import { cacheKey } from "../cached/cache-key.ts";
 import { CachedRead } from "../cached/cached-read.ts";
 import { checkCaller } from "../cached/caller.ts";
 import { ClientCaches } from "../cached/client-caches.ts";

@@ -5,7 +5,7 @@ import { withGrant } from "../operations/prefix-grant.ts";
 import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
-import { cacheKey } from "../cached/cache-table.ts";
+import { cacheKey } from "../cached/cache-key.ts";
 import type { HttpStore } from "../transport/http-store.ts";
 import { nameFrom } from "../digest.ts";
 import { releaseAfterBody } from "./held-stream.ts";

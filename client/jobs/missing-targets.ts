@@ -1,7 +1,8 @@
 /** Finds jobs whose messages wait because their queue has no target, as after a rollback without a sync, or in another namespace. */
+import { BoundedMap } from "../../core/bounded-map.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { within } from "../../core/recipes/scope.ts";
-import { CacheTable, cacheKey } from "../cached/cache-table.ts";
+import { CACHES_MAX, cacheKey } from "../cached/cache-key.ts";
 import type { FullClient } from "../full-client.ts";
 import { listQueues } from "../queues/queue-messages.ts";
 import { getTarget } from "../push/target.ts";
@@ -13,12 +14,12 @@ const CHECK_TIMEOUT_MS = 1_000;
 
 /** Returns a function that warns if the queue has no target. It asks each store at most once a minute, and never fails. */
 export function createTargetCheck(queue: string): (context: RecipeContext) => Promise<void> {
-  const lastChecks = new CacheTable<{ atMs: number }>();
+  const lastChecks = new BoundedMap<string, { atMs: number }>(CACHES_MAX);
   return async (context) => {
     const { store, host } = context;
     // Not by the client, because a Worker creates one for each request.
     const where = cacheKey((store as Partial<HttpStore>).origin ?? [host]);
-    const lastCheck = lastChecks.get(where, () => ({ atMs: -Infinity }));
+    const lastCheck = lastChecks.use(where, () => ({ atMs: -Infinity }));
     const nowMs = host.monotonicMs();
     if (nowMs - lastCheck.atMs < CHECK_INTERVAL_MS) return;
     lastCheck.atMs = nowMs;

@@ -2,6 +2,7 @@
  * Whether an address still belongs to the program that has registered it. While the store cannot confirm that, only the results of calls
  * can: a program that ends refuses connections, and one that takes over its port usually answers its requests with 404 or 401.
  */
+import { BoundedMap } from "../../core/bounded-map.ts";
 import type { Instance } from "../../core/recipes/registry/services.ts";
 import { isUnlikelyRun } from "./balancer/chance.ts";
 import type { AttemptResult } from "./balancer/health.ts";
@@ -50,7 +51,7 @@ export class ProgramEvidence {
   #clientErrors: Run | undefined;
   /** Whether one of those was for a path that had succeeded. */
   #hasLostPath = false;
-  readonly #succeededPaths = new Set<string>();
+  readonly #succeededPaths = new BoundedMap<string, true>(PATHS_MAX);
   /** Client errors among the responses up to the last success. */
   readonly #usual = { count: 0, total: 0 };
 
@@ -70,8 +71,7 @@ export class ProgramEvidence {
       this.#hasLostPath ||= this.#succeededPaths.has(shortPath);
       return;
     }
-    this.#succeededPaths.delete(shortPath);
-    if (this.#succeededPaths.add(shortPath).size > PATHS_MAX) this.#succeededPaths.delete(this.#succeededPaths.values().next().value!);
+    this.#succeededPaths.set(shortPath, true);
     this.#usual.count += this.#clientErrors?.length ?? 0;
     this.#usual.total += (this.#clientErrors?.length ?? 0) + 1;
     this.#clientErrors = undefined;

@@ -1,7 +1,8 @@
 /** A store for hono-rate-limiter. */
+import { BoundedMap } from "../../core/bounded-map.ts";
 import { type Client, Limiter, type LimiterOptions, resetLimit } from "../tiny.ts";
 import { errBadField, errUnsupported } from "../../core/errors.ts";
-import { CacheTable } from "../cached/cache-table.ts";
+import { CACHES_MAX } from "../cached/cache-key.ts";
 import { checkCaller, requireCaller } from "../cached/caller.ts";
 import { nameFrom } from "../digest.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -47,9 +48,9 @@ export function rateLimitStore(client: Client, name: string, options: RateLimitS
   // Tokens that were reserved for one caller, perhaps in its own namespace, are not for another.
   const reserves = options.reserve !== undefined;
   if (reserves) checkCaller(client.store);
-  const limiters = new CacheTable<Limiter>();
+  const limiters = new BoundedMap<string, Limiter>(CACHES_MAX);
   const limiterOf = (caller: string, { limit, windowMs }: StoreRule): Limiter =>
-    limiters.get(caller, () => new Limiter(client, name, { ...options, limit, per: `${windowMs}ms` }));
+    limiters.use(caller, () => new Limiter(client, name, { ...options, limit, per: `${windowMs}ms` }));
   let rule: StoreRule | undefined;
   return {
     init: ({ windowMs, limit, skipFailedRequests, skipSuccessfulRequests }) => {

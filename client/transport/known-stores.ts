@@ -2,6 +2,7 @@
  * What a process knows about each store. Many programs create a client for each request, and none of them should have to find it out again.
  * These are plain values and never promises or signals, which in a Worker belong to the request that has created them.
  */
+import { BoundedMap } from "../../core/bounded-map.ts";
 import type { Platform } from "../host.ts";
 import { type Endpoints, endpointsOf } from "./endpoints.ts";
 import { StoreStatus } from "./store-status.ts";
@@ -36,7 +37,7 @@ interface Address {
   readonly byRoute: WeakMap<object, KnownStore>;
 }
 
-const addressesByPlatform = /* @__PURE__ */ new WeakMap<Platform, Map<string, Address>>();
+const addressesByPlatform = /* @__PURE__ */ new WeakMap<Platform, BoundedMap<string, Address>>();
 
 /**
  * Returns what the clients with this clock know about a store.
@@ -46,11 +47,9 @@ const addressesByPlatform = /* @__PURE__ */ new WeakMap<Platform, Map<string, Ad
 export function knownStore(platform: Platform, urls: readonly string[], route: object = platform): KnownStore {
   const endpoints = endpointsOf(urls, platform);
   const url = endpoints.all.map((one) => one.url).join();
-  const addresses = addressesByPlatform.get(platform) ?? new Map<string, Address>();
-  const address = addresses.get(url) ?? { status: new StoreStatus(url, platform), byRoute: new WeakMap<object, KnownStore>() };
-  addressesByPlatform.set(platform, addresses.set(url, address));
-  if (addresses.size > STORES_MAX) addresses.delete(addresses.keys().next().value!);
-  const { status, byRoute } = address;
+  const addresses = addressesByPlatform.get(platform) ?? new BoundedMap<string, Address>(STORES_MAX);
+  addressesByPlatform.set(platform, addresses);
+  const { status, byRoute } = addresses.use(url, () => ({ status: new StoreStatus(url, platform), byRoute: new WeakMap() }));
   const known = byRoute.get(route) ?? { endpoints, status, hasAnswered: false, isHosted: false, probedMs: -Infinity, acquisitions: 0 };
   byRoute.set(route, known);
   return known;

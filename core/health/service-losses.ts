@@ -1,4 +1,5 @@
 /** Finds out from the history which names have been services, and when each has last lost a usable instance. */
+import { BoundedMap } from "../bounded-map.ts";
 import { type Bytes, standalone } from "../bytes/bytes.ts";
 import { isEntrySegment } from "../recipes/registry/registry.ts";
 import { isUsable } from "../recipes/registry/services.ts";
@@ -34,7 +35,7 @@ function timeOfLoss(store: StoreView, { kv, prev }: Pick<WatchEvent, "kv" | "pre
 /** Reads each revision at most once, and only when `update` is called. */
 export class ServiceLosses {
   /** In milliseconds since 1970; undefined if the history does not tell. */
-  readonly #lostAtMs = new Map<Bytes, number | undefined>();
+  readonly #lostAtMs = new BoundedMap<Bytes, number | undefined>(NAMES_MAX);
   #nextRevision = 1;
 
   /** Whether the service has had an instance, as far as the history was read. */
@@ -65,7 +66,7 @@ export class ServiceLosses {
 
   /** A service may have been usable in the revisions that are skipped. */
   #skipTo(revision: number): void {
-    for (const segment of this.#lostAtMs.keys()) this.#lostAtMs.set(segment, undefined);
+    for (const segment of Array.from(this.#lostAtMs.keys())) this.#lostAtMs.set(segment, undefined);
     this.#nextRevision = revision;
   }
 
@@ -94,8 +95,6 @@ export class ServiceLosses {
     const isLoss = wasUsable && (type === "delete" || !isUsableKey(kv));
     const earlierMs = this.#lostAtMs.get(segment);
     const lostAtMs = isLoss ? timeOfLoss(member.store, { kv, prev }, earlierMs) : earlierMs;
-    this.#lostAtMs.delete(segment);
-    if (this.#lostAtMs.size === NAMES_MAX) this.#lostAtMs.delete(this.#lostAtMs.keys().next().value!);
     this.#lostAtMs.set(standalone(segment), lostAtMs);
   }
 }

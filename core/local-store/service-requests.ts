@@ -2,6 +2,7 @@
  * Remembers which services callers have asked this member for. It is kept in memory only, because a read must not cause a write, and callers
  * that still need a service ask again after a restart.
  */
+import { BoundedMap } from "../bounded-map.ts";
 import { type Bytes, standalone } from "../bytes/bytes.ts";
 import { isName, kindPrefix, nameOfSegment } from "../recipes/names.ts";
 import { keysUnder } from "../recipes/requests.ts";
@@ -25,9 +26,8 @@ export function serviceOfRange({ key, end }: KeyRange): Bytes | undefined {
 
 /** The requests for the services of one store, by the segment of their name. */
 export class ServiceRequests {
-  readonly #known = new Map<Bytes, Activity>();
-  /** The least recently requested first. */
-  readonly #unknown = new Map<Bytes, Activity>();
+  readonly #known = new BoundedMap<Bytes, Activity>(KNOWN_MAX);
+  readonly #unknown = new BoundedMap<Bytes, Activity>(UNKNOWN_MAX);
   readonly #callers = new WeakMap<Activity, readonly ServiceCaller[]>();
 
   /** Records a request. @param exists whether it has found any key of the service */
@@ -81,9 +81,7 @@ export class ServiceRequests {
     if (!isName(nameOfSegment(segment))) return undefined;
     const activity = this.#unknown.get(segment) ?? newActivity(firstMs);
     this.#unknown.delete(segment);
-    const [names, max] = isKnown ? [this.#known, KNOWN_MAX] : [this.#unknown, UNKNOWN_MAX];
-    if (names.size === max) names.delete(names.keys().next().value!);
-    names.set(standalone(segment), activity);
+    (isKnown ? this.#known : this.#unknown).set(standalone(segment), activity);
     return activity;
   }
 }

@@ -1,4 +1,5 @@
 /** Rate-limits log entries for events that clients can cause at will, so that they cannot fill the log. */
+import { BoundedMap } from "../../core/bounded-map.ts";
 
 /** Number of keys to remember. The least recently logged one is dropped first. */
 const KEYS_MAX = 1_000;
@@ -12,15 +13,12 @@ export function throttleLog<Event = string>(
   monotonicMs: () => number,
   { intervalMs = 60_000, keyOf }: { readonly intervalMs?: number; readonly keyOf?: (event: Event) => string } = {},
 ): (event: Event) => void {
-  /** Sorted by `loggedMs`. */
-  const keys = new Map<string | undefined, { readonly loggedMs: number; suppressed: number }>();
+  const keys = new BoundedMap<string | undefined, { readonly loggedMs: number; suppressed: number }>(KEYS_MAX);
   return (event) => {
     const [key, nowMs] = [keyOf?.(event), monotonicMs()];
     const last = keys.get(key);
     if (last !== undefined && nowMs - last.loggedMs < intervalMs) return void last.suppressed++;
-    keys.delete(key);
     keys.set(key, { loggedMs: nowMs, suppressed: 0 });
-    if (keys.size > KEYS_MAX) keys.delete(keys.keys().next().value);
     log(event, 1 + (last?.suppressed ?? 0));
   };
 }

@@ -1,4 +1,5 @@
 /** Opens a TCP or TLS connection with the settings and the timeout of `fetch`. */
+import { BoundedMap } from "../../../core/bounded-map.ts";
 import { type Socket, type WriteDone, builtIn } from "./modules.ts";
 
 const CONNECT_MS = 10_000;
@@ -7,7 +8,7 @@ const TCP_KEEP_ALIVE_MS = 60_000;
 const SESSIONS_MAX = 100;
 
 /** The newest TLS session of each origin, which shortens the next handshake. */
-const sessions = /* @__PURE__ */ new Map<string, Uint8Array>();
+const sessions = /* @__PURE__ */ new BoundedMap<string, Uint8Array>(SESSIONS_MAX);
 
 /** An error with the code that `fetch` has for this timeout: see never-sent.ts. */
 export const errTimeout = (code: string, what: string): Error => Object.assign(new Error(`timeout: ${what}`), { code });
@@ -50,10 +51,7 @@ export function openSocket(origin: string, done: (error?: Error) => void): Socke
 function connectWithTls(origin: string, address: { readonly host: string; readonly port: number }): Socket {
   const servername = builtIn("net").isIP(address.host) ? "" : address.host;
   const socket = builtIn("tls").connect({ ...address, servername, session: sessions.get(origin) });
-  socket.on("session", (session) => {
-    sessions.set(origin, session);
-    if (sessions.size > SESSIONS_MAX) sessions.delete(sessions.keys().next().value!);
-  });
+  socket.on("session", (session) => sessions.set(origin, session));
   socket.on("error", () => sessions.delete(origin));
   return socket;
 }

@@ -7,6 +7,7 @@
  *
  * Example: a read at revision 90 has found 500 readers and no writer. The reader with the number 95 then only looks at the numbers 91 to 95.
  */
+import { BoundedMap } from "../../bounded-map.ts";
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyRange, KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { AsOf, RecipeContext } from "../client-port.ts";
@@ -53,7 +54,7 @@ export class QueueLoad {
 
   constructor(context: RecipeContext, entryPrefix: Bytes, { counts = true, last }: LoadOptions = {}) {
     const { semaphore } = context.host as HostWithSemaphore;
-    if (semaphore && !checkpointsByStore.has(semaphore)) checkpointsByStore.set(semaphore, new Map());
+    if (semaphore && !checkpointsByStore.has(semaphore)) checkpointsByStore.set(semaphore, new BoundedMap(CHECKPOINTS_MAX));
     this.#context = context;
     this.#entryPrefix = entryPrefix;
     this.#checkpoints = semaphore && checkpointsByStore.get(semaphore);
@@ -80,11 +81,7 @@ export class QueueLoad {
     }
     const checkpoints = this.#checkpoints;
     const isLong = this.#known !== undefined || kvs.length >= ENTRIES_MIN;
-    if (checkpoints && isLong && !more) {
-      checkpoints.delete(this.#entryPrefix);
-      checkpoints.set(this.#entryPrefix, { revision, weight: earlier + weight + later });
-      if (checkpoints.size > CHECKPOINTS_MAX) checkpoints.delete(checkpoints.keys().next().value!);
-    }
+    if (checkpoints && isLong && !more) checkpoints.set(this.#entryPrefix, { revision, weight: earlier + weight + later });
     if (!more && rule.allows(earlier + weight, count)) return true;
     // Otherwise `count` can include entries after `upTo`.
     const coversLater = upTo === undefined || upTo >= (this.reads[0] as KeyRange).key;
