@@ -33,10 +33,10 @@ test("the SDK reference is up to date; otherwise run npm run docs:generate", { t
   expect(pagesIn(REFERENCE)).toEqual(pagesIn(folder));
 });
 
-test("it has every entry point of quorate-client except its second name, and a heading or a line for every value that the client exports", async () => {
+test("it has every entry point of quorate-client, and a heading or a line for every value that the client exports", async () => {
   const pages = pagesIn(REFERENCE);
   const entries = entriesOf(join(PROJECT_ROOT, "client"));
-  expect(entries.filter((entry) => !pages["sdk.md"]!.includes(`| \`quorate-client${entry.slice(1)}\` |`))).toEqual(["./all"]);
+  expect(entries.filter((entry) => !pages["sdk.md"]!.includes(`| \`quorate-client${entry.slice(1)}\` |`))).toEqual([]);
   const names = Object.keys({ ...(await import("../../../client/all.ts")), ...(await import("../../../client/tiny.ts")) });
   expect(names.length).toBeGreaterThan(100);
   expect(names.filter((name) => placesOf(name) !== 1)).toEqual([]);

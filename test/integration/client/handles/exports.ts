@@ -7,7 +7,6 @@ import * as unstorage from "../../../../client/stores/unstorage.ts";
 
 export const ENTRIES: Readonly<Record<string, object>> = {
   ".": all,
-  "./all": all,
   "./tiny": tiny,
   "./hono": hono,
   "./unstorage": unstorage,
