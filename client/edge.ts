@@ -12,7 +12,7 @@
  *
  * The client reads with transactions (`POST /v1/txn`). Read-only transactions are treated like other reads, but have no ETag.
  */
-import { type Duration, milliseconds, receivedMs } from "../core/recipes/durations.ts";
+import { type Duration, milliseconds } from "../core/recipes/durations.ts";
 import { type Owner, checkCaller, requireCaller } from "./cached/caller.ts";
 import { sendOnce } from "./transport/send-once.ts";
 import { storeUrl } from "./transport/store-url.ts";
@@ -273,7 +273,7 @@ class EdgeReplica {
     { key, at, headers, known, wait }: { key: string; at: string; headers: Headers; known: string; wait: string },
     context: EdgeContext | undefined,
   ): Promise<Response> {
-    const waitMs = Math.min(receivedMs(wait, "wait"), WAIT_MS_MAX);
+    const waitMs = Math.min(milliseconds(wait, "wait"), WAIT_MS_MAX);
     const endMs = this.#now() + waitMs;
     for (;;) {
       const leftMs = Math.min(waitMs, endMs - this.#now());
@@ -312,7 +312,7 @@ class EdgeReplica {
     const poll = (async (): Promise<SharedResponse> => {
       headers.set("if-none-match", known);
       headers.delete("quorate-min-revision");
-      const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}`;
+      const path = `${at}${at.includes("?") ? "&" : "?"}wait=${POLL_MS}ms`;
       const polling = this.#fetch(this.#url + path, { headers, redirect: "manual" }).then((reply) =>
         this.#receive(key, reply, undefined, sentMs),
       );
@@ -365,7 +365,7 @@ function isRead({ method, headers }: Request, url: URL): boolean {
 
 function isDuration(text: string): boolean {
   try {
-    return receivedMs(text, "wait") >= 0;
+    return milliseconds(text, "wait") >= 0;
   } catch {
     return false; // the store reports the error
   }

@@ -9,7 +9,7 @@ import { type Bytes, toUint8Array } from "../../core/bytes/bytes.ts";
 import { errHeld, isReason } from "../../core/errors.ts";
 import { CLEAN_UP, cleanUp } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { milliseconds } from "../../core/recipes/durations.ts";
+import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
 import type { Hold, WaitQueueEntry } from "../../core/recipes/session/hold.ts";
 import { type Cancel, undoIfFailed, undoUnrenewed } from "../../core/recipes/session/undo.ts";
 import { within } from "../../core/recipes/scope.ts";
@@ -126,7 +126,7 @@ async function waitFor<Held extends Hold>(
       joining = { ...cancellableRequest(context, store, at), queue: !leaves, isAnswered: false };
     }
     const { headers, queue } = joining;
-    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: waitMs, queue });
+    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: withUnit(waitMs), queue });
     const more = { headers, checkMs, batchable: true, ...(body !== undefined && { body: toUint8Array(body) }) };
     const response = await store.call(callAt(path, waitMs, { ...more, lane: requests > 1 ? "renew" : "acquire" }), over);
     joining.isAnswered = true;
@@ -262,7 +262,7 @@ export function createdIn(guard: string): number {
 }
 
 function waitCall({ at, wait = "" }: Resource<Hold>, lease: LeaseId, waitMs: number): Call<AcquireResponse> {
-  return callAt(pathWith(`${at}/${lease}${wait}`, { wait: waitMs }), waitMs, { lane: "renew" });
+  return callAt(pathWith(`${at}/${lease}${wait}`, { wait: withUnit(waitMs) }), waitMs, { lane: "renew" });
 }
 
 function callAt(path: string, waitMs: number, more?: Partial<Call<AcquireResponse>>): Call<AcquireResponse> {

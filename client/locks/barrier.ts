@@ -1,4 +1,5 @@
 /** Barriers, at which the store waits on behalf of the client. See core/recipes/locks/barrier.ts. */
+import { withUnit } from "../../core/recipes/durations.ts";
 import { isReason } from "../../core/errors.ts";
 import {
   type BarrierWait,
@@ -81,7 +82,7 @@ function waitAt(context: RecipeContext, name: string, options: BarrierWait): Pro
     const request = async (waitMs: number): Promise<BarrierMessage | undefined> => {
       try {
         return await store.call(
-          callOf<BarrierMessage>("GET", pathWith(pathOf(name), { wait: waitMs, closed }), "closed", undefined, { waitMs }),
+          callOf<BarrierMessage>("GET", pathWith(pathOf(name), { wait: withUnit(waitMs), closed }), "closed", undefined, { waitMs }),
           options.signal,
         );
       } catch (error) {

@@ -1,4 +1,5 @@
 /** Rendezvous, in which the store waits for the other parties on behalf of the client. See core/recipes/locks/rendezvous.ts. */
+import { withUnit } from "../../core/recipes/durations.ts";
 import { CLEAN_UP } from "../../core/recipes/clean-up.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import { prefixOf, segmentOf } from "../../core/recipes/names.ts";
@@ -141,7 +142,7 @@ async function enter(
           latest = cancellableRequest(context, store);
           unanswered = { leave: isLast && leaves };
         }
-        const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: waitMs, ...unanswered };
+        const query = { parties, id: lease, ttl: `${own.ttlSeconds}s`, wait: withUnit(waitMs), ...unanswered };
         const path = pathWith(`/v1/rendezvous/${segmentOf(name)}`, query);
         const call = callOf("POST", path, undefined, undefined, { headers: latest!.headers, waitMs, decode: waitedIn<RoundResponse> });
         const { generation, members, waitedMs } = await store.call({ ...call, lane: ticket ? "renew" : "acquire" }, over);
@@ -185,7 +186,10 @@ function leaveRound(
   const leave = ({ wait, signal }: WaitOptions): Promise<void> =>
     runOperation("leaveRendezvous", [context, name, { generation, lease }, { wait, signal }], async (store) => {
       const isOver = await poll(context, { untilMs: deadlineOf(context, wait), signal }, (waitMs) => {
-        const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, { wait: waitMs, keep: !endsLease });
+        const path = pathWith(`/v1/rendezvous/${segmentOf(name)}/${generation}.${checkLease(lease)}`, {
+          wait: withUnit(waitMs),
+          keep: !endsLease,
+        });
         // While other parties remain, the response lists them.
         const decode = (body: string) => body === "" || void parseResponse<RoundResponse>(body, "members");
         return store.call(callOf("DELETE", path, undefined, undefined, { waitMs, decode, lane: "release" }), signal);

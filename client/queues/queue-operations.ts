@@ -127,7 +127,7 @@ async function takeOnce(
       return store.call(call, options.signal).catch((error: unknown) => {
         if (options.signal?.aborted !== true) throw error;
         // A repeat with the same request ID returns what the canceled request has claimed, or prevents it from claiming anything.
-        const repeat = { ...call, path: call.path.replace(`wait=${waitMs}`, "wait=1"), waitMs: 1, lane: "release" } as const;
+        const repeat = { ...call, path: call.path.replace(`wait=${withUnit(waitMs)}`, "wait=1ms"), waitMs: 1, lane: "release" } as const;
         return store.call(resumedCall(repeat, host.monotonicMs() - sentMs), grace);
       });
     },
@@ -170,7 +170,7 @@ function takeCall(
     visibility: withUnit(visibility),
     consumer,
     ack: pop && "auto",
-    wait: waitMs || undefined,
+    wait: withUnit(waitMs || undefined),
   });
   const message = done.length === 0 ? undefined : { acknowledge: done };
   return callOf("POST", path, undefined, message, {

@@ -2,6 +2,7 @@
 import type { Call } from "../wire/wire.ts";
 
 const WAITED = "quorate-waited";
+const WAIT = /([?&]wait=)\d+ms/;
 
 /**
  * Returns the call for a further attempt. It waits only for the remaining time, and reports its wait from the first attempt on, because the
@@ -9,12 +10,11 @@ const WAITED = "quorate-waited";
  * @param elapsedMs since the first attempt was sent, or the call was queued
  */
 export function resumedCall<T>(call: Call<T>, elapsedMs: number): Call<T> {
-  const parameter = new RegExp(`([?&]wait=)${call.waitMs}\\b`);
   // Not 0, which would make it another kind of request.
   const waitMs = Math.max(1, Math.ceil((call.waitMs ?? 0) - elapsedMs));
   return {
     ...call,
-    ...(call.waitMs && parameter.test(call.path) && { waitMs, path: call.path.replace(parameter, `$1${waitMs}`) }),
+    ...(call.waitMs && WAIT.test(call.path) && { waitMs, path: call.path.replace(WAIT, `$1${waitMs}ms`) }),
     decode: (body, headers: Pick<Headers, "get">) => {
       const waited = headers.get(WAITED);
       // A replayed response counts from an earlier attempt already.

@@ -5,8 +5,10 @@ import type { ReadOptions } from "../../core/recipes/client-port.ts";
 import { repeatIfRevisionLost } from "./monotonic-reads.ts";
 import type { Call, OperationStore } from "./wire.ts";
 
-/** Query parameters; undefined ones are omitted. */
-export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+/** Query parameters; undefined ones are omitted. Durations are text, because the store refuses one without a unit. */
+export type Query = Readonly<Record<string, string | number | boolean | undefined>> & {
+  readonly [Name in "wait" | "ttl" | "delay" | "visibility" | "per" | "for" | "stableFor" | "drain"]?: string | undefined;
+};
 
 /** Returns a path with a query. */
 export function pathWith(path: string, query: Query): string {

@@ -253,7 +253,7 @@ describe("a read replica", () => {
     await expect.poll(() => asked.length).toBe(1);
     await put("awaited", "two");
     expect(new Set((await Promise.all(waiting)).map(([status, text]) => `${status} ${text}`))).toEqual(new Set(["200 two"]));
-    expect(asked).toEqual(["GET /v1/kv/awaited?wait=20000"]);
+    expect(asked).toEqual(["GET /v1/kv/awaited?wait=20000ms"]);
     expect((await read("/v1/kv/awaited?wait=1ms", { "if-none-match": `"${await put("awaited", "three")}"` }))[0]).toBe(304);
   });
 });
