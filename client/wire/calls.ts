@@ -1,4 +1,5 @@
 /** Builds calls to the v1 API, and reads their responses and errors. */
+import type { Duration } from "../../core/recipes/durations.ts";
 import type { ErrorReason } from "../../core/error-reasons.ts";
 import { type QuorateError, isQuorateError, isReason } from "../../core/errors.ts";
 import type { ReadOptions } from "../../core/recipes/client-port.ts";
@@ -7,7 +8,7 @@ import type { Call, OperationStore } from "./wire.ts";
 
 /** Query parameters; undefined ones are omitted. Durations are text, because the store refuses one without a unit. */
 export type Query = Readonly<Record<string, string | number | boolean | undefined>> & {
-  readonly [Name in "wait" | "ttl" | "delay" | "visibility" | "per" | "for" | "stableFor" | "drain"]?: string | undefined;
+  readonly [Name in "wait" | "ttl" | "delay" | "visibility" | "per" | "for" | "stableFor" | "drain"]?: Duration | undefined;
 };
 
 /** Returns a path with a query. */

@@ -66,8 +66,8 @@ export function optionalMs(duration: Duration | undefined, field: string): numbe
   return duration === undefined ? undefined : milliseconds(duration, field);
 }
 
-/** Like `milliseconds`, for stored data and requests of the HTTP API, in which a number without a unit means milliseconds. */
-export function receivedMs(value: string | number, field: string): number {
+/** Like `milliseconds`, for stored data, in which a number without a unit means milliseconds. */
+export function storedMs(value: string | number, field: string): number {
   const ms = typeof value === "number" ? value : parseDuration(String(value), "ms");
   return milliseconds(ms === undefined ? String(value) : withUnit(ms), field);
 }

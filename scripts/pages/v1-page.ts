@@ -53,7 +53,7 @@ Parameters go into the query string unless they are marked as headers.
 ## Conventions
 
 - **Names** have 1 to 256 bytes, and are percent-encoded in a path. A slash is \`%2F\`, except in the keys of \`/v1/kv\`. Because URLs drop the segments \`.\` and \`..\`, write those as \`%FF.\` and \`%FF..\`.
-- **Durations** are written as \`250ms\`, \`15s\` or \`1h\`. A number without a unit is refused if it looks like seconds, as \`ttl=3600\` does. Otherwise, and always in \`wait\`, it means milliseconds.
+- **Durations** are written as \`250ms\`, \`15s\` or \`1h\`. A number without a unit is refused, except \`0\`.
 - **An earlier state** is given as a revision, as a duration before now, or as a time such as \`2026-01-31T08:00:00Z\`.
 - **Flags** such as \`?prefix\` need no value. They also accept \`true\`, \`True\` or \`1\`, and \`false\`, \`False\` or \`0\`.
 - **Credentials** go into the header \`Authorization\`, as \`Bearer TOKEN\` or with Basic authentication. A link can have \`?token=\` instead.

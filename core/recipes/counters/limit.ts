@@ -23,7 +23,7 @@ import { type HostWithLeasePolicy, type SharedLease, isShorterLease, sharedLease
 import { objectIn, storedIn } from "../stored.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { planWrite } from "../plan-write.ts";
-import { receivedMs, withUnit } from "../durations.ts";
+import { storedMs, withUnit } from "../durations.ts";
 import { timestampMs } from "../timestamps.ts";
 
 const KIND = "limits";
@@ -383,7 +383,7 @@ export function rateIn(kv: KeyValue | undefined): Rate {
     "per",
     "burst",
   ]);
-  return rateOf({ limit, per: withUnit(receivedMs(per, "per")), burst });
+  return rateOf({ limit, per: withUnit(storedMs(per, "per")), burst });
 }
 
 /** @throws QuorateError `badField` unless it is a whole number above 0 */

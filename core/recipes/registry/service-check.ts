@@ -9,7 +9,7 @@
  * This file defines a check and its result. check-scheduler.ts runs the checks.
  */
 import { errBadField } from "../../errors.ts";
-import { type Duration, receivedMs } from "../durations.ts";
+import { type Duration, storedMs } from "../durations.ts";
 import type { Value } from "./registry.ts";
 
 /** How to check the health of an instance. */
@@ -70,10 +70,10 @@ export function checkSettingsOf({ url: text, interval = "10s", timeout, failAfte
     throw errBadField("check.url", "check.url must be http://…, https://… or tcp://HOST:PORT");
   if (url.protocol === "tcp:" && url.port === "") throw errBadField("check.url", "check.url must have a port: tcp://HOST:PORT");
   if (url.username !== "" || url.password !== "") throw errBadField("check.url", "check.url must not contain a user name or password");
-  const intervalMs = receivedMs(interval, "check.interval");
+  const intervalMs = storedMs(interval, "check.interval");
   if (intervalMs < INTERVAL_MS_MIN || intervalMs > INTERVAL_MS_MAX)
     throw errBadField("check.interval", "check.interval must be from 1s to 1h");
-  const timeoutMs = timeout === undefined ? Math.min(TIMEOUT_MS, intervalMs) : receivedMs(timeout, "check.timeout");
+  const timeoutMs = timeout === undefined ? Math.min(TIMEOUT_MS, intervalMs) : storedMs(timeout, "check.timeout");
   if (timeoutMs < 1 || timeoutMs > intervalMs) throw errBadField("check.timeout", "check.timeout must be from 1ms to check.interval");
   if (!(Number.isInteger(failAfter) && failAfter >= 1 && failAfter <= 100))
     throw errBadField("check.failAfter", "check.failAfter must be a whole number from 1 to 100");

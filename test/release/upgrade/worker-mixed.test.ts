@@ -17,7 +17,7 @@ import { quorate } from "../../system/remote/cli.ts";
 const THIS_BUILD = "this build";
 const OWNER: string = WORKER_VARS.ADMIN_TOKEN;
 
-/** The release of each part. The app's client has that of the Worker. */
+/** The release of each part. The app's client is that of this build, because clients are upgraded first. */
 type Mix = Readonly<Record<"worker" | "namespaces" | "directory", string>>;
 
 /** Writes the main module of a Worker. @returns its path */
@@ -27,7 +27,7 @@ function writeEntry({ worker, namespaces, directory }: Mix): string {
   const entry = join(tempDir("mixed"), "entry.js");
   writeFileSync(
     entry,
-    `import * as sdk from ${from(worker, "client/all.ts")};
+    `import * as sdk from ${from(THIS_BUILD, "client/all.ts")};
     import store from ${from(worker)};
     import { createApp } from ${from(THIS_BUILD, "test/release/upgrade/worker-app.ts")};
     export { QuorateNamespace } from ${from(namespaces)};

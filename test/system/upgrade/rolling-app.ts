@@ -1,6 +1,7 @@
 /**
- * An app that uses locks and jobs while its cluster is upgraded. Two instances, one with the client of an earlier release and one with that
- * of this build, take invoice numbers under one lock, and enqueue a job for each. One lock is held, and one job keeps failing, throughout.
+ * An app that uses locks and jobs while its cluster is upgraded. Two instances take invoice numbers under one lock, and enqueue a job
+ * for each. They have the client of this build, because clients are upgraded first. One lock is held, and one job keeps failing,
+ * throughout.
  */
 import { once } from "node:events";
 import type { Server } from "node:http";
@@ -8,17 +9,15 @@ import type { AddressInfo } from "node:net";
 import { serve } from "@hono/node-server";
 import { expect } from "vitest";
 import * as z from "zod";
-import * as current from "../../../client/all.ts";
+import * as sdk from "../../../client/all.ts";
 import { untilTrue } from "../../support/servers/until-ready.ts";
-
-type Sdk = typeof current;
 
 /** What each instance and the jobs have to get done between two steps. */
 const PROGRESS = 3;
 /** The defaults would leave a job whose member has stopped waiting for minutes. */
 const DELIVERY = { timeout: "10s", backoff: { min: "1s", max: "1s" }, maxAttempts: 1_000 };
 
-function createInstance(sdk: Sdk, endpoints: readonly string[], onRun: (job: "send" | "blocked") => void) {
+function createInstance(endpoints: readonly string[], onRun: (job: "send" | "blocked") => void) {
   const q = sdk.connect({ endpoints });
   const jobs = sdk.defineJobs(
     {
@@ -30,15 +29,15 @@ function createInstance(sdk: Sdk, endpoints: readonly string[], onRun: (job: "se
     },
     { client: q, secret: "a signing secret for the tests", onError: () => {} },
   );
-  return { sdk, q, jobs, issued: [] as { number: number; fence: bigint }[] };
+  return { q, jobs, issued: [] as { number: number; fence: bigint }[] };
 }
 
 type Instance = ReturnType<typeof createInstance>;
 
 export class InvoiceApp {
-  readonly #instances: readonly [earlier: Instance, current: Instance];
+  readonly #instances: readonly [Instance, Instance];
   readonly #server: Server;
-  #longHold: current.LockHold | undefined;
+  #longHold: sdk.LockHold | undefined;
   #running: Promise<void>[] = [];
   #isPaused = false;
   #isBlocked = true;
@@ -46,21 +45,21 @@ export class InvoiceApp {
   #hasBlockedRun = false;
   #lastError: unknown;
 
-  private constructor(endpoints: readonly string[], earlier: Sdk) {
+  private constructor(endpoints: readonly string[]) {
     const onRun = (job: "send" | "blocked"): void => {
       if (job === "send") this.#sent++;
       else if (this.#isBlocked) throw new Error("not before the upgrade has ended");
       else this.#hasBlockedRun = true;
     };
-    this.#instances = [createInstance(earlier, endpoints, onRun), createInstance(current, endpoints, onRun)];
+    this.#instances = [createInstance(endpoints, onRun), createInstance(endpoints, onRun)];
     let requests = 0;
     const fetch = (request: Request): Promise<Response> => this.#instances[requests++ % 2]!.jobs.fetch(request);
     this.#server = serve({ fetch, hostname: "127.0.0.1", port: 0, overrideGlobalObjects: false }) as Server;
   }
 
-  /** Serves and declares the jobs. @param earlier the module `client/all.ts` of an earlier release */
-  static async start(endpoints: readonly string[], earlier: Sdk): Promise<InvoiceApp> {
-    const app = new InvoiceApp(endpoints, earlier);
+  /** Serves and declares the jobs. */
+  static async start(endpoints: readonly string[]): Promise<InvoiceApp> {
+    const app = new InvoiceApp(endpoints);
     await once(app.#server, "listening");
     const [{ q, jobs }] = app.#instances;
     const url = `http://127.0.0.1:${(app.#server.address() as AddressInfo).port}/jobs`;
@@ -91,7 +90,7 @@ export class InvoiceApp {
     });
   }
 
-  async #issueNumbers({ sdk, q, jobs, issued }: Instance): Promise<void> {
+  async #issueNumbers({ q, jobs, issued }: Instance): Promise<void> {
     while (!this.#isPaused) {
       try {
         await q.withLock("invoices", { read: ["invoice"], ttl: "10s" }, async (hold, { values }) => {

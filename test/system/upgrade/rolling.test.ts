@@ -38,7 +38,7 @@ describe.skipIf(!hasRelease(NEWEST_RELEASE)).each([NEWEST_RELEASE])(`a cluster o
       onTestFinished(() => cluster.stop());
       const load = new Load(() => cluster.urls);
       onTestFinished(() => load.pause());
-      await using app = await InvoiceApp.start(cluster.urls, await import(join(sources, "client", "all.ts")));
+      await using app = await InvoiceApp.start(cluster.urls);
 
       for (const build of ["this", "earlier", "this"] as const)
         await replaceMembers(cluster, [load, app], (name) => builds.set(name, build));

@@ -2,84 +2,49 @@
 import * as z from "zod";
 import { isRawNumber } from "../../../exact-json.ts";
 import type { Bytes } from "../../../bytes/bytes.ts";
-import { isQuorateError } from "../../../errors.ts";
-import { missingUnit, receivedMs, withUnit } from "../../../recipes/durations.ts";
+import { missingUnit, parseDuration } from "../../../recipes/durations.ts";
 import { FIELD_MESSAGES } from "./field-messages.ts";
 
 /** Proxies often close requests that take longer. */
 export const WAIT_MS_MAX = 55_000;
 
-/**
- * A number without a unit means milliseconds, which is how clients up to 0.10 send durations. One that was probably meant as seconds is
- * refused. Those clients add the unit to exactly these numbers, so the tests below must not become stricter.
- */
-type MeansSeconds = (number: number) => boolean;
-
-/** Up to a week of seconds in steps of five minutes (1800, 3600, 86400), unless it is a round number of milliseconds as well. */
-const isRoundSeconds: MeansSeconds = (number) => number <= 604_800 && number % 300 === 0 && number % 500 !== 0;
-const isSecondsOfPeriod: MeansSeconds = (number) => number < 1_000 || isRoundSeconds(number);
-
 const DURATION = 'a duration with a unit, such as "15s" or "250ms"';
 
-/** Adds an issue if the value has no unit and needs one. */
-function requireUnit(meansSeconds: MeansSeconds): (value: string | number, context: z.RefinementCtx) => void {
-  return (value, context) => {
-    const number = Number(value);
-    if (number > 0 && meansSeconds(number)) context.addIssue({ code: "custom", message: missingUnit(number) });
-  };
+/** Says what is wrong with a value that is not a duration. */
+function notDuration(input: unknown): string {
+  if (input === undefined) return "is required";
+  const number = typeof input === "string" || typeof input === "number" ? parseDuration(String(input), "ms") : undefined;
+  if (number === undefined) return `must be ${DURATION}`;
+  return `${missingUnit(number)}. If Quorate's own client or command has sent this, upgrade it: clients are upgraded before servers`;
 }
 
-/** A duration, as the client wrote it. */
-function writtenDuration(meansSeconds: MeansSeconds) {
-  return z
-    .union([z.string(), z.number()])
-    .superRefine(requireUnit(meansSeconds))
-    .meta({ description: `A${DURATION.slice(1)}.`, examples: ["15s"] });
+/** Returns whole milliseconds. If the text is not a duration, adds an issue. */
+function durationMs(text: string, context: z.RefinementCtx): number {
+  const ms = Math.round(parseDuration(text) ?? Number.NaN);
+  if (!Number.isSafeInteger(ms)) context.addIssue({ code: "custom", message: notDuration(text) });
+  return ms;
 }
 
-/** A duration, parsed to milliseconds. */
-function parsedDuration(meansSeconds: MeansSeconds) {
-  return writtenDuration(meansSeconds).transform((value, context) => {
-    try {
-      return receivedMs(value, "duration");
-    } catch (error) {
-      context.addIssue({ code: "custom", message: `must be ${DURATION}` });
-      if (!isQuorateError(error)) throw error;
-      return z.NEVER;
-    }
-  });
-}
+const durationText = z
+  .union([z.string(), z.literal(0)], { error: ({ input }) => notDuration(input) })
+  .meta({ description: `A${DURATION.slice(1)}.`, examples: ["15s"] });
 
-const isSecondsOfDelay: MeansSeconds = (number) => number < 100 || isRoundSeconds(number);
+/** A duration, in milliseconds. Only zero needs no unit: any other number could mean seconds as well as milliseconds. */
+export const durationField = durationText.transform((value, context) => durationMs(String(value), context));
 
-/** A period or a lifetime, which is rarely below a second. In milliseconds. */
-export const durationField = parsedDuration(isSecondsOfPeriod);
-/** A delay or a timeout, which may be below a second. In milliseconds. */
-export const delayField = parsedDuration(isSecondsOfDelay);
-/** A time for which a few hundred milliseconds are usual, so that 300 does not look like five minutes. In milliseconds. */
-export const shortDurationField = parsedDuration((number) => number < 100);
+/** A duration that is stored as the client wrote it. */
+export const writtenDurationField = durationText.superRefine((value, context) => void durationMs(String(value), context));
 
-/** A duration that is stored as the client wrote it, except that a number gets its unit. */
-function storedDuration(meansSeconds: MeansSeconds) {
-  const field = writtenDuration(meansSeconds).overwrite((value) => (Number(value) > 0 ? withUnit(Number(value)) : String(value)));
-  return field as z.ZodType<string, string | number>;
-}
-
-/** Like `durationField` and `delayField`, as text. */
-export const writtenDurationField = storedDuration(isSecondsOfPeriod);
-export const writtenDelayField = storedDuration(isSecondsOfDelay);
-
-/** Time to wait for something to happen, in milliseconds. Default: do not wait. Clients send what remains of a wait, so any number is accepted. */
-export const waitParam = parsedDuration(() => false)
+/** Time to wait for something to happen, in milliseconds. Default: do not wait. */
+export const waitParam = durationField
   .refine((ms) => ms <= WAIT_MS_MAX, "must be at most 55s")
   .optional()
   .describe("Time to wait, at most 55s. Default: do not wait.");
 
 /** Time to live, as text with a unit: the recipes parse it and check its range. */
 export const ttlParam = z
-  .string()
-  .superRefine(requireUnit(isSecondsOfPeriod))
-  .transform((text) => (Number(text) > 0 ? withUnit(Number(text)) : text))
+  .string({ error: ({ input }) => notDuration(input) })
+  .superRefine((text, context) => void durationMs(text, context))
   .optional()
   .describe('Time to live without a renewal, "2s" to "1h". Default: 15s.');
 

@@ -25,7 +25,7 @@ import {
 import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
 import { NOT_WELL_FORMED, isWellFormed } from "../../../values/text.ts";
 import { LazyList } from "./long-json.ts";
-import { contentTypeField, delayField, durationField, leaseParam, nameParam } from "./fields.ts";
+import { contentTypeField, durationField, leaseParam, nameParam } from "./fields.ts";
 import { bytesToJson } from "../../../values/bytes-to-json.ts";
 
 const wellFormed = z.string().refine(isWellFormed, NOT_WELL_FORMED);
@@ -242,7 +242,7 @@ const enqueueIn = z
     op: z.literal("enqueue"),
     queue: nameParam.describe("Name of the queue."),
     value: valueField,
-    delay: delayField
+    delay: durationField
       .refine((ms) => ms <= DELAY_MS_MAX, `must be at most ${DELAY_MS_MAX / 86_400_000}d`)
       .optional()
       .describe("Time until the message is delivered."),

@@ -7,7 +7,7 @@ import { type Taken, limitRule, setLimit } from "../../../recipes/counters/limit
 import { prefixOf } from "../../../recipes/names.ts";
 import { idempotencyKey } from "../framework/conditions.ts";
 import { manages } from "../framework/callers.ts";
-import { durationField, nameParam, shortDurationField } from "../framework/fields.ts";
+import { durationField, nameParam } from "../framework/fields.ts";
 import { type ReplyDoc, operation } from "../framework/operation.ts";
 import { problemReply } from "../../http/problem.ts";
 import type { ApiReply } from "../../http/exchange.ts";
@@ -61,7 +61,7 @@ const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
   query: z.object({
     n: countParam.default(1).describe("Number to take. Default: 1."),
     reserve: countParam.optional().describe("Take up to this number in advance, to use without further requests."),
-    for: shortDurationField.default(1_000).describe("Time in which to use what was reserved. The rest is lost."),
+    for: durationField.default(1_000).describe("Time in which to use what was reserved. The rest is lost."),
     limit: countParam.optional().describe("Number allowed in each period. Default: the stored rule."),
     per: durationField.optional().describe("Length of the period. Required with `limit`."),
     burst: countParam.optional().describe("Number allowed at once. Default: `limit`."),

@@ -37,10 +37,7 @@ const create = operation("POST", "/v1/tokens", () => ({
     allow: z.array(z.string()).min(1),
     ttl: durationField,
     user: z.string().min(1).optional().describe("Create the token for this user. Requires the role `root`."),
-    overlap: z
-      .string()
-      .regex(/[a-z]$/, "must have a unit, as in 24h")
-      .pipe(durationField.out as z.ZodType<number, string>)
+    overlap: durationField
       .optional()
       .describe("With `user`: all earlier tokens of that user expire after this time, such as `24h`. Their jobs keep running."),
     act: z

@@ -14,7 +14,7 @@ import { errBadField, errWaitCanceled } from "../../../../errors.ts";
 import { checkAccess } from "../../../../access/authorised-member.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { IDEMPOTENCY_KEY } from "../../idempotency/idempotency-key.ts";
-import { delayField, durationField, waitParam } from "../../framework/fields.ts";
+import { durationField, waitParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { TAKE_REPLY_CODEC, messageOut, takeReply, takenOf } from "./queue-replies.ts";
 import { QueueTakes } from "./queue-takes.ts";
@@ -175,7 +175,7 @@ const nack = operation("POST", `${PATH}/nack`, () => ({
   params,
   body: z.strictObject({
     receipt,
-    delay: delayField.optional().describe("Time until the retry. Default: 1s, doubled with each delivery, at most 5m."),
+    delay: durationField.optional().describe("Time until the retry. Default: 1s, doubled with each delivery, at most 5m."),
     dead: z.boolean().default(false).describe("Make the message a dead letter at once instead of retrying it."),
     reason: z.string().optional().describe("Why it could not be processed. Returned with dead letters."),
   }),

@@ -5,7 +5,7 @@ import { enqueue, idsAt } from "../../../../recipes/queues/queue.ts";
 import { type StoredSettings, setQueue, withDefaults } from "../../../../recipes/queues/queue-settings.ts";
 import { queueState } from "../../../../recipes/queues/queue-state.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
-import { delayField } from "../../framework/fields.ts";
+import { durationField } from "../../framework/fields.ts";
 import { BYTES, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
 import { deliveryTimeField, valueField } from "../../framework/wire.ts";
@@ -17,7 +17,7 @@ import { addsAtLeader } from "./leader-additions.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const putQuery = z.object({
-  delay: delayField.optional().describe("Time until the message is delivered."),
+  delay: durationField.optional().describe("Time until the message is delivered."),
   at: deliveryTimeField,
   priority: z.coerce.number().pipe(z.int().min(0).max(9)).optional().describe("0 is first, 9 is last. Default: 5."),
   group: z.string().min(1).optional().describe("Messages of one group are delivered one at a time, in order."),

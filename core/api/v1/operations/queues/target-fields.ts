@@ -10,7 +10,7 @@ import { keysUnder } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { accessProbe } from "../../../../access/previous-values.ts";
 import { authorOf } from "../../../../access/schedule-author.ts";
-import { contentTypeField, delayField, durationField, nameParam, shortDurationField } from "../../framework/fields.ts";
+import { contentTypeField, durationField, nameParam } from "../../framework/fields.ts";
 import type { Call } from "../../framework/operation.ts";
 import type { V1Services } from "../../framework/services.ts";
 import { diagnoseTarget, refusalOf } from "../../../../leader/push-problems.ts";
@@ -25,14 +25,14 @@ export const targetIn = z.strictObject({
   service: nameParam.optional().describe("Registered service. A healthy instance is picked for each attempt."),
   binding: z.string().optional().describe("Service binding of the Worker."),
   path: z.string().optional().describe("Path at the service or binding, beginning with a slash."),
-  timeout: delayField.optional().describe("Time for each attempt, at most 1h, or 15m on Workers. Default: 30s."),
+  timeout: durationField.optional().describe("Time for each attempt, at most 1h, or 15m on Workers. Default: 30s."),
   concurrency: z.int().optional().describe("Requests at the same time, at most 1000. Default: 10."),
   rate: z
     .strictObject({ limit: z.int().min(1), per: durationField })
     .optional()
     .describe("Attempts in each period, of which all may be made at once. Default: no limit."),
   backoff: z
-    .strictObject({ min: shortDurationField.optional(), max: delayField.optional() })
+    .strictObject({ min: durationField.optional(), max: durationField.optional() })
     .optional()
     .describe("Time until a retry, which doubles from `min` to `max`. Default: 1s to 1h."),
   maxAttempts: z

@@ -3,7 +3,7 @@ import * as z from "zod";
 import type { RecipeContext } from "../../../../recipes/client-port.ts";
 import { type View, groupPrefix, readGroup, watchGroup } from "../../../../recipes/registry/groups.ts";
 import type { Value } from "../../../../recipes/registry/registry.ts";
-import { nameParam, shortDurationField, ttlParam, waitParam } from "../../framework/fields.ts";
+import { durationField, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import {
@@ -70,7 +70,7 @@ const view = operation("GET", "/v1/groups/{name}", () => ({
   params: z.object({ name: nameParam }),
   query: z.object({
     wait: waitParam,
-    stableFor: shortDurationField.optional().describe("For streams: report a failure only if the member does not return within this time."),
+    stableFor: durationField.optional().describe("For streams: report a failure only if the member does not return within this time."),
   }),
   headers: listHeaders,
   replies: {

@@ -9,7 +9,7 @@ import { CHECK_HOSTS_FLAG, type Prober, type ServiceCheck, checkSettingsOf } fro
 import { checkService } from "../../../../recipes/registry/service-input.ts";
 import { STATUSES, WEIGHT_MAX } from "../../../../recipes/registry/services.ts";
 import { FIELD_MESSAGES, badField } from "../../framework/field-messages.ts";
-import { objectField, writtenDelayField, writtenDurationField } from "../../framework/fields.ts";
+import { objectField, writtenDurationField } from "../../framework/fields.ts";
 import { limitLists } from "../../framework/long-lists.ts";
 
 const addressField = z.string().min(1).optional().describe("Host name or IP address at which callers reach it. Required without `url`.");
@@ -31,7 +31,7 @@ export const instanceFields = {
           "`http://…` or `https://…`, which passes with a status from 200 to 299, or `tcp://HOST:PORT`, which passes if it connects. With `url`, a path is enough.",
         ),
       interval: writtenDurationField.optional().describe('Time between two checks, "1s" to "1h". Default: 10s.'),
-      timeout: writtenDelayField.optional().describe("Time limit of a check, at most the interval. Default: 2s."),
+      timeout: writtenDurationField.optional().describe("Time limit of a check, at most the interval. Default: 2s."),
       failAfter: z.int().min(1).max(100).optional().describe("Failures in a row after which the instance is critical. Default: 3."),
       renews: z
         .boolean()

@@ -30,7 +30,7 @@ import { inSlices } from "../../../../flow/steps.ts";
 import { UNLIMITED_TTL, milliseconds } from "../../../../recipes/durations.ts";
 import { needsParsing } from "../../../../recipes/registry/parsed-store.ts";
 import type { KeyValue } from "../../../../store/command.ts";
-import { flagParam, nameParam, shortDurationField, ttlParam, waitParam } from "../../framework/fields.ts";
+import { durationField, flagParam, nameParam, ttlParam, waitParam } from "../../framework/fields.ts";
 import { Listing } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { readableServices } from "./readable-services.ts";
@@ -174,7 +174,7 @@ const leave = operation("DELETE", "/v1/services/{name}/{id}", () => ({
   summary: "Removes an instance. If it has expired, callers stop using it. If it is unknown, nothing happens.",
   params: entryParams,
   query: z.object({
-    drain: shortDurationField
+    drain: durationField
       .refine((ms) => ms <= DRAIN_MS_MAX, "must be at most 55s")
       .optional()
       .describe("First mark it as `draining` for this time, at most 55s. Clients then stop choosing it. The reply comes after that."),
