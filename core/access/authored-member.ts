@@ -3,7 +3,6 @@ import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import type { Member, ProposalAttributes } from "../replica/member.ts";
 import { formatAuthor } from "../store/author.ts";
 import type { Applied, CommandBody, ResultOf } from "../store/command.ts";
-import { AUTHOR_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { Credentials } from "./credentials.ts";
 import type { Caller } from "./caller.ts";
 import { ForwardingMember } from "../replica/forwarding.ts";
@@ -26,7 +25,6 @@ export class AuthoredMember extends ForwardingMember {
   }
 
   override propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    if (this.store.rules < AUTHOR_STATE_VERSION) return super.propose(body, attributes); // it would be dropped
     const author = attributes?.isShared === true ? authorOf({}, this.#caller) : (this.#author ??= authorOf(this.#request, this.#caller));
     return super.propose(body, author === EMPTY ? attributes : { ...attributes, author });
   }

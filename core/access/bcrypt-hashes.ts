@@ -1,6 +1,6 @@
 /**
  * Users imported from etcd have bcrypt hashes. These are retained until the password changes, so that the users can be migrated back to
- * etcd. Members running 0.1, which lacks bcrypt, refuse these users, and change nothing.
+ * etcd.
  */
 import type { AuthView } from "../store/auth/auth-store.ts";
 import type { Passwords } from "./authenticator.ts";

@@ -119,12 +119,7 @@ export async function revokeToken(context: RecipeContext, token: TokenRef, expSe
   const ttlSeconds = Math.max(0, expSeconds - Math.floor(Math.min(wallMs, host.clockMs()) / 1_000)) + MARGIN_SECONDS;
   const lease = randomLease(context);
   const request = txnOf([createdAt(key, 0)], [putOp(key, utf8Encode(by.slice(0, NAME_CHARS_MAX)), lease)]);
-  if (store.hasTxnExtras === true) {
-    await store.txn({ ...request, extras: { grants: [{ id: lease, ttlSeconds, isImplicit: true }] } });
-  } else {
-    await store.grant(lease, ttlSeconds);
-    await store.txn(request);
-  }
+  await store.txn({ ...request, extras: { grants: [{ id: lease, ttlSeconds, isImplicit: true }] } });
 }
 
 /**

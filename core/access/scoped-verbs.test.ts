@@ -1,5 +1,5 @@
 /**
- * Tests each verb of a token or a role against the recipes. Recipes also run in clients, so verbs are enforced at the key level.
+ * Tests each verb of a token or a role against the recipes.
  * test/system/v1/tokens.test.ts does the same over HTTP.
  */
 import { beforeEach, describe, expect, test } from "vitest";
@@ -67,14 +67,18 @@ function userWith(allow: string | undefined): string {
   return name;
 }
 
-/** A new client. @param allow entry of its token or role; undefined: it may do everything */
-function clientOf(allow?: string): RecipeContext {
+/**
+ * The store of a request. @param allow entry of its token or role; undefined: it may do everything
+ * @param isFromRecipe false for a transaction that the caller has written
+ */
+function clientOf(allow?: string, isFromRecipe = true): RecipeContext {
   const scope = allow === undefined ? undefined : new Scope({ restrictions: [{ allow: [allow] }] });
   const caller = grantedTo === "role" ? { user: userWith(allow) } : { user: "", ...(scope && { scope }) };
   const store = new MemberStore(new AuthorisedMember(member, caller), {
     scheduler: instantScheduler(),
     maxTxnOps: 128,
     minLeaseTtlSeconds: 2,
+    txnAttributes: { isFromRecipe },
   });
   const host = {
     monotonicMs: () => member.nowMs,
@@ -121,7 +125,6 @@ const USES: readonly (readonly [entry: string, action: Action, before?: Action])
     "queues:x:put",
     async (context) => {
       await enqueue(context, "x", [body]);
-      // Clients of releases before 0.2 fail if they may not record that the condition is met.
       const { kvs } = await context.store.range(readOf(oneKey(ascii("/quorate/queues/x/condition"))));
       expect(JSON.parse(kvs[0]!.value)).toMatchObject({ open: true });
     },
@@ -233,15 +236,6 @@ const BEYOND: readonly (readonly [entry: string, what: string, action: Action, i
   ["semaphores:x:acquire", "set the limit", (context) => setSemaphoreLimit(context, "x", 99), "manage"],
   ["counters:x:add", "set", (context) => setCounter(context, "x", 0n), "manage"],
   ["counters:x:add", "delete", (context) => deleteCounter(context, "x"), "manage"],
-  [
-    "counters:x:add",
-    "let it expire",
-    async (context) => {
-      const { id } = await Session.open(context);
-      await write(putOp(ascii("/quorate/counters/x"), ascii("1"), id))(context);
-    },
-    "manage",
-  ],
   ["topics:x:publish", "move cursors", (context) => moveCursor(context, "x", "me", 1, { modRevision: 0 }), "consume"],
   ["topics:x:publish", "set the retention", (context) => setRetention(context, "x", { maxAgeMs: 60_000, maxCount: 1 }), "manage"],
   ["topics:x:consume", "publish", (context) => publish(context, "x", body), "publish"],
@@ -316,7 +310,7 @@ const move =
     return context.store.txn(txnOf([modifiedAt(key, modRevision)], [deleteOp(oneKey(key)), ...puts]));
   };
 
-/** Writes to the keys that a verb needs, which its recipe would never make. */
+/** Transactions of the caller on the keys that only the recipe may write. */
 const MISUSES: readonly (readonly [entry: string, what: string, before: Action, action: Action])[] = [
   ["topics:x:publish", "delete all events", publishThree(3), write(deleteOp(EVENTS))],
   ["topics:x:publish", "trim a topic without a maximum", publishThree(null), trim(1, event)],
@@ -330,6 +324,8 @@ const MISUSES: readonly (readonly [entry: string, what: string, before: Action, 
   ["limits:x:take", "move a subject to its own lease", exhaust, swap("limits/x/ann", String, newLease)],
   ["limits:x:take", "revoke the lease of a subject", exhaust, revokeLeaseOf("limits/x/ann")],
   ["counters:x:add", "overwrite the total", counted, write(putOp(ascii("/quorate/counters/x"), ascii("0")))],
+  ["counters:x:add", "add by itself", counted, swap("counters/x", () => "6")],
+  ["counters:x:add", "let it expire", counted, swap("counters/x", String, newLease)],
   ["counters:x:add", "store text", counted, swap("counters/x", () => "many")],
   ["fences:x:advance", "lower the fence", fenced, swap("fences/x", () => "4")],
   ["fences:x:advance", "store text", fenced, swap("fences/x", () => "none")],
@@ -340,22 +336,13 @@ const MISUSES: readonly (readonly [entry: string, what: string, before: Action, 
   ["queues:x:take", "copy a message", fill, move(body, 2)],
 ];
 
-describe.each(HOLDERS)("in a %s, a verb allows only the steps of its recipe", (holder) => {
+describe.each(HOLDERS)("in a %s, a verb writes only through its recipe", (holder) => {
   beforeEach(() => void (grantedTo = holder));
 
   test.each(MISUSES)("%s does not allow to %s", async (entry, _, before, action) => {
     await before(clientOf());
-    await expect(action(clientOf(entry))).rejects.toMatchObject({ reason: "permissionDenied" });
+    await expect(action(clientOf(entry, false))).rejects.toMatchObject({ reason: "permissionDenied" });
     await action(clientOf());
-  });
-
-  test("clients with outdated values lose their comparison, and try again", async () => {
-    const [ann, bob] = [clientOf("counters:x:add"), clientOf("counters:x:add")];
-    for (const client of [ann, bob, ann]) await addToCounter(client, "x", 1n);
-    expect((await addToCounter(bob, "x", 1n)).value).toBe(4n);
-    await setLimit(clientOf(), "x", { limit: 3, per: "1h" });
-    const taken = await Promise.all([1, 2, 3, 4].map(() => takeFromLimit(clientOf("limits:x:take"), "x", "ann")));
-    expect(taken.filter(({ ok }) => ok)).toHaveLength(3);
   });
 
   test("alternating publishers keep the newest events", async () => {

@@ -9,7 +9,6 @@ import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
 import { revokedBy } from "../store/txn-extras.ts";
 import type { Need } from "../tokens/verbs.ts";
 import { type Access, checkOf } from "./lease-access.ts";
-import { isRecipeStep } from "./recipe-steps.ts";
 import { changesOf } from "./scoped-changes.ts";
 
 /**
@@ -22,12 +21,10 @@ export function checkVerbs(member: Member, access: Access, body: CommandBody, is
   const { store } = member;
   const keysNeeding = (need: Need, lease: LeaseId) => keysToCheck(store.lease(lease), checkOf(access, need));
   const keysOf: KeysOf = (lease) => keysNeeding("write", lease);
-  touchCommand(body, keysOf, (need, range, by, compare = [], branch = []) => {
+  touchCommand(body, keysOf, (need, range, by, compare) => {
     if (need === "read" ? access.permits(need, range) : changesOf(by, compare).every((one) => access.permits(one, range))) return;
-    const checked = by?.op === "put" ? "checkedPut" : by?.op === "delete" ? "checkedDelete" : undefined;
-    if (checked === undefined || !access.permits(checked, range)) throw errPermissionDenied();
-    if (!isFromRecipe && !isRecipeStep({ store, nowMs: member.time() + member.aheadMs(), by: by!, compare, branch }))
-      throw errPermissionDenied();
+    const ofRecipe = by?.op === "put" ? "recipePut" : by?.op === "delete" ? "recipeDelete" : undefined;
+    if (!isFromRecipe || ofRecipe === undefined || !access.permits(ofRecipe, range)) throw errPermissionDenied();
   });
   // A shared lease is no client's session. Revoking it would delete the events of a topic, or reset a rate limit.
   for (const lease of leasesRevoked(body).filter(isSharedLease)) {

@@ -19,7 +19,7 @@ export function contextAs(
   user: string,
   more?: Omit<Caller, "user">,
 ): RecipeContext & { readonly store: MemberStore } {
-  return { store: new MemberStore(new AuthorisedMember(services.member, { ...more, user }), services), host: services.host };
+  return { store: new MemberStore(new AuthorisedMember(services.member, { ...more, user }), services).forRecipe(), host: services.host };
 }
 
 /**
@@ -28,7 +28,7 @@ export function contextAs(
  * @throws QuorateError permissionDenied, with a message that can be shown as the `problem`
  */
 export function contextOfAuthor(services: LeaderServices, author: Author): RecipeContext {
-  const store = new MemberStore(memberOfAuthor(services, author), services);
+  const store = new MemberStore(memberOfAuthor(services, author), services).forRecipe();
   store.nameCaller = () => ({ kind: "job", user: author.by || undefined });
   return { store, host: services.host };
 }

@@ -115,6 +115,11 @@ export class MemberStore implements Store {
     return new MemberStore(this.#member, { ...this.#options, txnAttributes: { ...this.#options.txnAttributes, isShared: true } });
   }
 
+  /** The same store and permissions, for the steps of a recipe: see `ProposalAttributes.isFromRecipe`. */
+  forRecipe(): MemberStore {
+    return new MemberStore(this.#member, { ...this.#options, txnAttributes: { ...this.#options.txnAttributes, isFromRecipe: true } });
+  }
+
   /** Whether a write was proposed through this store, whatever its outcome. */
   get hasProposed(): boolean {
     return this.#hasProposed;
@@ -134,8 +139,10 @@ export class MemberStore implements Store {
     return this.#options.maxTxnOps;
   }
 
-  get hasTxnExtras(): boolean {
-    return this.#member.store.hasTxnExtras === true;
+  readonly hasTxnExtras = true;
+
+  get isMember(): boolean {
+    return true;
   }
 
   get isReplica(): boolean {

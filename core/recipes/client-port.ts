@@ -78,8 +78,8 @@ export interface WatchBatch {
 export interface Store {
   /** Maximum number of operations, and of comparisons, in a transaction. Default: 128, as in etcd. */
   opsMax?: number;
-  /** @internal Whether a transaction may have `extras`. Only a member's own store can, once its upgrade is complete. */
-  readonly hasTxnExtras?: boolean;
+  /** @internal Whether it is the own store of a member, whose transactions may have `extras`. */
+  readonly isMember?: boolean;
   /** @internal The shortest TTL with which `extras` may grant a lease. */
   readonly minLeaseTtlSeconds?: number;
   /** @internal Whether it serves one request, whose token cannot be replaced. */

@@ -28,7 +28,7 @@ export function isNotApplied(error: unknown): boolean {
  * records requests that have a key, and reports an unknown outcome to the others.
  */
 export function retryKeyOf({ store, host }: RecipeContext): string | undefined {
-  return store.hasTxnExtras === true ? undefined : host.randomBytes(12).join("-");
+  return store.isMember === true ? undefined : host.randomBytes(12).join("-");
 }
 
 /** Runs a transaction that must not take effect twice. Retries an unknown outcome only if a dedup or request record prevents that. */

@@ -60,7 +60,7 @@ export function deleteOp(range: KeyRange): Operation {
   return { op: "delete", ...range, prevKv: false };
 }
 
-/** @internal An operation that grants or revokes leases, or records requests, if its branch runs. Needs `Store.hasTxnExtras`. */
+/** @internal An operation that grants or revokes leases, or records requests, if its branch runs. Only for the store of a member. */
 export function extrasOp(extras: TxnExtras): Operation {
   return { op: "txn", compare: [], success: [], failure: [], extras };
 }

@@ -33,7 +33,6 @@ import { QuotaManager, type QuotaManagerOptions } from "./space/quota-manager.ts
 import { ForwardingCluster } from "./forwarding.ts";
 import type { ReplicaOptions } from "./replica-options.ts";
 import { KeyspaceStats } from "./stats.ts";
-import { NAMESPACE_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { LeaderRequests } from "./cluster/leader-requests.ts";
 
 const BUDGET_CHECK_MS = 10_000;
@@ -57,8 +56,6 @@ export interface KeyspaceHost
   readonly freeCompacted: () => void;
   /** Exports a store in chunks, for a backup. */
   readonly export: (store: StateMachine, write?: StateWriter) => AsyncIterable<Uint8Array>;
-  /** Resolves when all members can apply commands for namespaces. @throws QuorateError notUpgraded, stopped */
-  readonly untilUpgraded: () => Promise<void>;
   /** Sends a command that creates a namespace, unless there are too many. @throws QuorateError tooManyRequests */
   readonly creating: <T>(name: string, send: () => Promise<T>) => Promise<T>;
   /** See `StateMachine.isClosed`. */
@@ -216,15 +213,14 @@ export class Keyspace extends ForwardingCluster implements Member {
   }
 
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    const { cluster, untilUpgraded, creating, floorOf } = this.#host;
+    const { cluster, creating, floorOf } = this.#host;
     if (this.isDefault) return cluster.propose(body, attributes);
     const { name, generation } = this;
     if (this.#isDropped) return Promise.reject(errNamespaceGone(name));
     const command = { kind: "namespace", name, ...(generation > 0 && { generation }), command: body as StoreCommand } as const;
     const propose = () => cluster.propose(command, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
     const create = () => (floorOf(name) === 0 ? propose() : this.#createAtFloor().then(propose));
-    const send = () => (this.exists ? propose() : creating(name, create));
-    return this.store.rules < NAMESPACE_STATE_VERSION ? untilUpgraded().then(send) : send();
+    return this.exists ? propose() : creating(name, create);
   }
 
   /** The first command would create the namespace at revision 1, and so repeat the fencing tokens of one that a restore has lost. */

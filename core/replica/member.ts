@@ -47,9 +47,9 @@ export type CredentialCheck = () => void;
 export interface ProposalAttributes {
   readonly session?: CommandSession;
   readonly auth?: CommandAuth;
-  /** The sender, see core/store/author.ts. Dropped until all members support it. */
+  /** The sender, see core/store/author.ts. */
   readonly author?: Bytes;
-  /** A recipe of the server has built the command, so permission checks need not recognise it by its values. Not stored. */
+  /** A recipe of the server has built the command, so it may make the writes that verbs reserve for recipes. Not stored. */
   readonly isFromRecipe?: boolean;
   /** The command serves several requests of one caller, so its author has no address and no request ID. Not stored. */
   readonly isShared?: boolean;

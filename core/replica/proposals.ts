@@ -5,15 +5,8 @@
 import { type QuorateError, errLeaderChanged, errNotLeader, errStopped, errTimeout, errTooManyRequests } from "../errors.ts";
 import { assert } from "../invariant.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
-import {
-  type Alarm,
-  type Applied,
-  type Command,
-  type CommandBody,
-  type StoreCommand,
-  type Outcome,
-  isLeaderCommand,
-} from "../store/command.ts";
+import { type Applied, type Command, type CommandBody, type StoreCommand, type Outcome, isLeaderCommand } from "../store/command.ts";
+import { MINIMUM_STATE_VERSION } from "../store/state-machine-version.ts";
 import { decodeCommand, encodeCommand } from "../store/command-codec.ts";
 import { isLong, hasLazyList, listsOf, mayBeLong, prepareAll } from "../store/long-result.ts";
 import type { QueueMeter } from "../flow/queue-meter.ts";
@@ -164,11 +157,8 @@ export class Proposals {
     // A follower may not know yet what was deleted.
     if (this.#options.leadership.leading) this.#options.admitAuth(command);
     const data = encodeCommand(command);
-    const disarmed = quota.admit(inner, data.length); // always empty for a namespace, which needs state-machine version 3
-    if (disarmed === undefined) return null;
-    for (const alarm of disarmed) this.#setAlarm("deactivate", alarm);
+    if (!quota.admit(inner, data.length)) return null;
     const proposed = consensus.propose(data);
-    for (const alarm of disarmed) this.#setAlarm("activate", alarm);
     if (!proposed.ok) {
       if (proposed.why === "overloaded") throw errTooManyRequests();
       if (proposed.why === "stopped") throw errStopped();
@@ -182,20 +172,13 @@ export class Proposals {
     return (this.#lastProposed = proposed.index);
   }
 
-  /** Proposes an alarm change without awaiting it. If it cannot be proposed, the next refused write raises the alarm. */
-  #setAlarm(action: "activate" | "deactivate", alarm: Alarm): void {
-    const { consensus, keyspaceOf, time } = this.#options;
-    const command = { kind: "alarm", action, alarm, time: time.now() } as const;
-    const proposed = consensus.propose(encodeCommand(command));
-    if (proposed.ok) keyspaceOf(command).quota.alarmProposed(proposed.index, command);
-  }
-
   /**
    * Forwards a command to the leader. It is only sent again if it certainly was not proposed. If the outcome is unknown, the caller gets an
    * error that says so.
    */
   async #forward(body: Proposal, check: CredentialCheck | undefined): Promise<Applied> {
-    if (isLeaderCommand(unwrap(body))) throw errNotLeader(); // must not take effect under another leader
+    const holdsUnderAnyLeader = body.kind === "rules" && body.rules === MINIMUM_STATE_VERSION;
+    if (isLeaderCommand(unwrap(body)) && !holdsUnderAnyLeader) throw errNotLeader();
     // The client would not find its write on this member. An alarm must pass, because the member disarms its own.
     if (this.#options.leadership.isStalled && unwrap(body).kind !== "alarm") throw errStalled({ isUnsent: true });
     this.#forwarding++;
@@ -220,8 +203,7 @@ export class Proposals {
       const here = () => this.#checkAndPropose(body, expectedKeys);
       return (await leadership.call({ proposeIf: data, leaseKeys: expectedKeys }, here, options)) as Forwarded;
     }
-    // Without `withLong`, a leader of 0.10 sends large results too.
-    return (await leadership.call({ propose: data, withLong: false }, () => this.#proposeHere(body), options)) as Forwarded;
+    return (await leadership.call({ propose: data }, () => this.#proposeHere(body), options)) as Forwarded;
   }
 
   /** See expected-keys.ts. A heavy command is queued after its check, so it needs the barrier. */

@@ -49,13 +49,10 @@ export interface ReplicaOptions {
   readonly maxLearners?: number;
   /**
    * How long all members must support a newer state-machine version before it takes effect, in milliseconds. Until then, members can be
-   * downgraded. Default: it never takes effect.
+   * downgraded. Default: no version after `MINIMUM_STATE_VERSION` takes effect.
    */
   readonly upgradeHoldMs?: number;
-  /**
-   * Set if this member serves namespaces. When it leads, it activates the state-machine version that they need as soon as every member
-   * supports it, after which the cluster cannot be downgraded.
-   */
+  /** Set if this member serves namespaces. */
   readonly namespaces?: {
     /** Maximum space for the keys and values of each. */
     readonly quotaBytes: number;

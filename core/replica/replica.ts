@@ -6,7 +6,7 @@
  */
 import { hexId } from "../bytes/hex-id.ts";
 import { InvariantError, assert } from "../invariant.ts";
-import { QuorateError, errBadField, errLeaderChanged, errNotLeader, errNotUpgraded, errStopped } from "../errors.ts";
+import { QuorateError, errBadField, errLeaderChanged, errNotLeader, errStopped } from "../errors.ts";
 import type { Entry, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts";
 import {
   type Applied,
@@ -17,13 +17,7 @@ import {
   type Outcome,
   NO_LEASE,
 } from "../store/command.ts";
-import {
-  AUTHOR_STATE_VERSION,
-  FIRST_STATE_VERSION,
-  GENERAL_STATE_VERSION,
-  NAMESPACE_STATE_VERSION,
-  TENANT_STATE_VERSION,
-} from "../store/state-machine-version.ts";
+import { GENERAL_STATE_VERSION, MINIMUM_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { NamespaceChange } from "../store/namespace-change.ts";
 import { checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
@@ -34,7 +28,7 @@ import { AccessChecks, type CheckedAt } from "./access-checks.ts";
 import { AuthLimit } from "./space/auth-limit.ts";
 import type { StoredHost } from "./consensus/consensus-port.ts";
 import { LeaseLimit } from "./leases/lease-limit.ts";
-import { COMPACTION_SLICE, FORWARD_MS_MAX, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
+import { COMPACTION_SLICE, LEASES_MAX, SNAPSHOT_LOG_BYTES } from "./limits.ts";
 import type {
   CredentialCheck,
   ExpiryListener,
@@ -63,9 +57,6 @@ import { type KeyspaceLabel, LeaderRequests } from "./cluster/leader-requests.ts
 
 /** After a batch that took this long to apply, queued writes run before watchers are notified. */
 const LONG_BATCH_MS = 20;
-/** How long a change of a namespace waits for its state-machine version. Enough for a new cluster, which raises it at once. */
-const NEW_CLUSTER_MS = 2_000;
-
 /** A running member. As a `Member`, it serves the default keyspace. Call `start` first, then `tick` regularly. */
 export class Replica implements Member {
   readonly #options: ReplicaOptions;
@@ -252,9 +243,9 @@ export class Replica implements Member {
       store: this.#store,
       storeMs: () => this.#time.logMs(),
       newest: GENERAL_STATE_VERSION,
-      withoutHold: options.namespaces === undefined ? FIRST_STATE_VERSION : NAMESPACE_STATE_VERSION,
       holdMs: options.upgradeHoldMs ?? Infinity,
-      raise: (rules) => this.#background("raising the state-machine version", () => this.propose({ kind: "rules", rules })),
+      raise: (rules) => this.#proposals.propose({ kind: "rules", rules }),
+      background: this.#background,
       onNotice: options.onNotice,
     });
   }
@@ -276,7 +267,6 @@ export class Replica implements Member {
       freeCompacted: () => this.#freeCompacted(),
       export: (one, write) => this.#snapshots.chunks(write, one),
       cancelExports: () => this.#snapshots.cancelExports(),
-      untilUpgraded: () => this.#untilVersion(NAMESPACE_STATE_VERSION, FORWARD_MS_MAX, errNotUpgraded),
       creating: (name, send) => this.#create(name, send),
       isClosed: (name) => this.#store.isClosed(name),
       floorOf: (name) => this.#store.state.registry.floorOf(name),
@@ -299,16 +289,6 @@ export class Replica implements Member {
   }
 
   // ---- namespaces
-
-  /** Waits for a state-machine version. @throws QuorateError the refusal, stopped */
-  async #untilVersion(version: number, timeoutMs: number, refusal: () => QuorateError): Promise<void> {
-    const { clock } = this.#options;
-    const deadline = clock.monotonicMs() + timeoutMs;
-    while (this.#store.rules < version) {
-      if (clock.monotonicMs() > deadline) throw refusal();
-      await this.#leadership.untilTick();
-    }
-  }
 
   /** Returns a namespace, loading it if necessary. Its first command creates it on the other members. */
   namespace(name: string): Keyspace {
@@ -333,7 +313,6 @@ export class Replica implements Member {
 
   /** Creates, limits or deletes a namespace. The caller checks the permission. @throws QuorateError */
   async changeNamespace(change: NamespaceChange): Promise<NamespaceResult> {
-    await this.#untilVersion(TENANT_STATE_VERSION, NEW_CLUSTER_MS, errNoNamespaceChanges);
     const isNew = (change.op === "put" || change.op === "create") && this.existingNamespace(change.name) === undefined;
     const floor = this.#store.state.registry.floorOf(change.name);
     const atFloor = isNew && floor > (change.minRevision ?? 0) ? { ...change, minRevision: floor } : change;
@@ -441,14 +420,18 @@ export class Replica implements Member {
   // ---- writes
 
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
-    if (attributes !== undefined) return this.#proposeWith(body, attributes) as Promise<Applied<ResultOf<B["kind"]>>>;
-    return this.#proposals.propose(body) as Promise<Applied<ResultOf<B["kind"]>>>;
+    const applied =
+      this.#store.rules < MINIMUM_STATE_VERSION
+        ? this.#versionMonitor.raiseToMinimum().then(() => this.#proposeWith(body, attributes ?? {}))
+        : attributes === undefined
+          ? this.#proposals.propose(body)
+          : this.#proposeWith(body, attributes);
+    return applied as Promise<Applied<ResultOf<B["kind"]>>>;
   }
 
   async #proposeWith(body: CommandBody, { session, auth, author, checkCredentials }: ProposalAttributes): Promise<Applied> {
     if (session !== undefined) checkSession(session);
-    const hasAuthor = author !== undefined && this.#store.rules >= AUTHOR_STATE_VERSION;
-    const proposal = { ...body, ...(session && { session }), ...(auth && { auth }), ...(hasAuthor && { author }) };
+    const proposal = { ...body, ...(session && { session }), ...(auth && { auth }), ...(author !== undefined && { author }) };
     return this.#proposals.propose(proposal, checkCredentials);
   }
 
@@ -728,13 +711,6 @@ export class Replica implements Member {
 function errTooManyNamespaces(max: number): QuorateError {
   const message = `there are ${max} namespaces already, as many as fit into the memory of this member: delete one, or add memory`;
   return new QuorateError("resourceExhausted", "tooManyRequests", message);
-}
-
-function errNoNamespaceChanges(): QuorateError {
-  const message =
-    "namespaces can be created, limited and deleted once the upgrade is complete: " +
-    "all members must run a release that supports it, and the time of --upgrade-hold must have passed";
-  return new QuorateError("failedPrecondition", "notUpgraded", message);
 }
 
 /** Returns the result of a request that only a leader can answer. @throws QuorateError notLeader if there is none, so nothing was done */

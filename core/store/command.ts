@@ -123,7 +123,7 @@ export interface TxnRequest {
   compare: readonly Compare[];
   success: readonly Operation[];
   failure: readonly Operation[];
-  /** @internal Take effect together with `success`. Only for a store with `hasTxnExtras`: no wire format of clients has them. */
+  /** @internal Take effect together with `success`. Only for the store of a member: no wire format of clients has them. */
   extras?: TxnExtras | undefined;
 }
 

@@ -15,13 +15,16 @@ export const FIRST_STATE_VERSION = 1;
 /** Space-freeing commands are executed despite NOSPACE, even if they also write a little: see mvcc/space-freeing.ts. */
 export const SPACE_FREEING_STATE_VERSION = 2;
 
+/** The oldest version at which a store accepts writes. One that has stored an earlier version is raised first, without a hold time. */
+export const MINIMUM_STATE_VERSION = 8;
+
 /** The newest version that this build supports. */
 export const LATEST_STATE_VERSION = 8;
 
 /** The newest version that takes effect after every upgrade. */
 export const GENERAL_STATE_VERSION = 8;
 
-/** Adds commands for namespaces. Where namespaces are served, it takes effect without the hold time. */
+/** Adds commands for namespaces. */
 export const NAMESPACE_STATE_VERSION = 3;
 
 /** Commands and revisions have authors: see author.ts. */

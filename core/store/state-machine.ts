@@ -257,7 +257,7 @@ export class StateMachine extends StoreReader {
     const { session } = command;
     if (session === undefined) return this.#applyNew(command, entry);
     try {
-      if (command.kind === "request" && this.recordsRequests) {
+      if (command.kind === "request" && this.#recordsRequests) {
         const outcome = applyRequest(command, session, this.state.sessions, this);
         this.state.fitResults();
         return outcome;
@@ -272,7 +272,7 @@ export class StateMachine extends StoreReader {
       return { ok: false, revision: this.state.versions.revision, error };
     }
     const outcome = this.#applyNew(command, entry);
-    this.state.sessions.keep(session, outcome, this.state.clockMs, this.recordsRequests);
+    this.state.sessions.keep(session, outcome, this.state.clockMs, this.#recordsRequests);
     this.state.fitResults();
     return outcome;
   }
@@ -394,11 +394,17 @@ export class StateMachine extends StoreReader {
     }
   }
 
+  /** A state in persistent storage has no log, and so has recorded requests at every version. */
+  get #recordsRequests(): boolean {
+    return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;
+  }
+
   #executeTxn(request: TxnRequest): TxnResult {
     const { context, leases, sessions, versions } = this.state;
     const all = extrasIn(request);
     if (all.length === 0) return this.#committed(executeTxn(request, context));
-    if (!this.hasTxnExtras) throw errUnsupported(`leases and records in a transaction need rules ${TXN_EXTRAS_STATE_VERSION}`);
+    if (this.state.rules < TXN_EXTRAS_STATE_VERSION)
+      throw errUnsupported(`leases and records in a transaction need rules ${TXN_EXTRAS_STATE_VERSION}`);
     checkExtras(all, leases, sessions);
     const plan = planTxn(request, versions);
     const selected = selectedExtras(plan);

@@ -13,7 +13,6 @@ import type { ReadBudget } from "./mvcc/read-budget.ts";
 import { type SizeEstimate, estimateSize } from "./mvcc/size-estimate.ts";
 import { type LongTxn, executeTxn, isReadOnly, openTxn } from "./mvcc/transaction.ts";
 import { checkTxnCost, isLight } from "./mvcc/txn-cost.ts";
-import { REQUEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "./state-machine-version.ts";
 import type { AuthStore } from "./auth/auth-store.ts";
 import type { LeaseTable, SessionRow } from "./state-storage-port.ts";
 import type { LeaseView, Resumable, RevisionOrigin, StoreView } from "./store-view.ts";
@@ -89,15 +88,6 @@ export class StoreReader implements StoreView {
 
   get isPersistent(): boolean {
     return this.state.isPersistent;
-  }
-
-  /** A state in persistent storage has no log that a release before 0.3 could read, and every release can read the sessions that result. */
-  get recordsRequests(): boolean {
-    return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;
-  }
-
-  get hasTxnExtras(): boolean {
-    return this.state.rules >= TXN_EXTRAS_STATE_VERSION;
   }
 
   range(request: RangeRequest, budget?: ReadBudget): RangeResult {

@@ -72,10 +72,6 @@ export interface StoreView {
   readonly rules: number;
   /** Whether the state is in a database rather than in memory. */
   readonly isPersistent: boolean;
-  /** Whether the command `request` may be proposed. */
-  readonly recordsRequests?: boolean;
-  /** Whether transactions with `extras` may be proposed. */
-  readonly hasTxnExtras?: boolean;
   /** Reads a range of keys. @param budget see `VersionStore.range` @throws QuorateError compacted, futureRevision */
   range(request: RangeRequest, budget?: ReadBudget): RangeResult;
   /**

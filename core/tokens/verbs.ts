@@ -6,10 +6,10 @@
  * - `append`: new keys whose names the store completes
  * - `create`: a key, on condition that it does not exist
  * - `put`: a key, whether it exists or not
- * - `checkedPut`, `checkedDelete`: only a write that the recipe itself would make, see core/access/recipe-steps.ts
+ * - `recipePut`, `recipeDelete`: only a write that the server makes when it runs the recipe, and none in a transaction of the caller
  * - `manage`: operations that keys cannot express, such as transferring leadership
  */
-export type Change = "append" | "create" | "put" | "delete" | "checkedPut" | "checkedDelete" | "manage";
+export type Change = "append" | "create" | "put" | "delete" | "recipePut" | "recipeDelete" | "manage";
 /** `write` stands for any change. */
 export type Need = "read" | "write" | Change;
 
@@ -30,14 +30,14 @@ export interface Kind {
   readonly verbs: Readonly<Record<string, Changes>>;
 }
 
-const ANY: readonly Change[] = ["append", "create", "put", "delete", "checkedPut", "checkedDelete", "manage"];
+const ANY: readonly Change[] = ["append", "create", "put", "delete", "recipePut", "recipeDelete", "manage"];
 const KEEP: readonly Change[] = ["create", "put", "delete"];
 /** A key that must not disappear. */
 const SET: readonly Change[] = ["create", "put"];
 /** A key that counts or decides something, so that not every value is allowed. */
-const UPDATE: readonly Change[] = ["checkedPut"];
+const UPDATE: readonly Change[] = ["recipePut"];
 /** A message, which a consumer may move or remove, but not add or alter. */
-const MOVE: readonly Change[] = ["checkedPut", "delete"];
+const MOVE: readonly Change[] = ["recipePut", "delete"];
 /** A wait-queue entry. */
 const WAITER: readonly Change[] = ["append", "create", "put", "delete"];
 const ALL: Changes = { "": ANY, "/": ANY };
@@ -51,7 +51,7 @@ export const KINDS: Readonly<Record<string, Kind>> = {
     verbs: { read: {}, publish: { "/*": KEEP }, acknowledge: { "acks/": KEEP }, manage: { ...ALL, "acks/": ANY } },
   },
   pools: { at: "lb", verbs: { read: {}, report: { "/": KEEP } } },
-  topics: { at: "topics", verbs: { read: {}, publish: { "/e/": ["append", "checkedDelete"] }, consume: { "/c/": KEEP }, manage: ALL } },
+  topics: { at: "topics", verbs: { read: {}, publish: { "/e/": ["append", "recipeDelete"] }, consume: { "/c/": KEEP }, manage: ALL } },
   tasks: { at: "tasks", verbs: { read: {}, direct: { "/spec": SET }, report: { "/p/": KEEP, "/w/": KEEP }, manage: ALL } },
   locks: { at: "locks", verbs: { read: {}, acquire: { "/": WAITER } } },
   rwlocks: { at: "rw", verbs: { read: {}, acquire: { "/": WAITER } } },

@@ -1,13 +1,13 @@
-import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { withEachFault } from "../../../test/support/recipes/each-fault.ts";
 import { RecipeLab } from "../../../test/support/recipes/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { errPermissionDenied } from "../../errors.ts";
-import { overlay } from "../../overlay.ts";
 import type { TxnRequest } from "../../store/command.ts";
 import type { RecipeContext, Store } from "../client-port.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { Sequence, reserve } from "../../../client/counters/counter.ts";
+import { overlay } from "../../overlay.ts";
 import { addToCounter, deleteCounter, readCounter, setCounter } from "./counter.ts";
 
 let lab: RecipeLab;
@@ -17,12 +17,10 @@ beforeEach(async () => {
 afterEach(() => lab.close());
 
 describe("adding", () => {
-  test("returns the total, in one round trip without contention", async () => {
-    const { context, calls } = lab.client();
+  test("returns the total", async () => {
+    const { context } = lab.client();
     expect((await lab.run(addToCounter(context, "c", 2n))).value).toBe(2n);
-    const before = calls.length;
     expect((await lab.run(addToCounter(context, "c", 3n))).value).toBe(5n);
-    expect(calls.length - before).toBe(1);
     expect(lab.keys("/quorate/counters/").map(({ key, value }) => [key, value])).toEqual([["/quorate/counters/c", "5"]]);
   });
 
@@ -54,7 +52,7 @@ describe("adding", () => {
       const client = lab.client();
       await lab.run(addToCounter(client.context, "c", 1n));
       const { value } = await lab.run(readCounter(client.context, "c"));
-      client.fault = () => fault;
+      client.fault = ({ kind }) => (kind === "txn" ? fault : "none");
       await expect(lab.run(addToCounter(client.context, "c", 1n))).rejects.toMatchObject({ reason: "timeout" });
       client.fault = () => "none";
       const after = (await lab.run(readCounter(client.context, "c"))).value;
@@ -95,18 +93,10 @@ describe("adding", () => {
     expect([await addOnce(), await addOnce()]).toEqual([1n, 1n]);
   });
 
-  test("without a known value reads first, which costs no log entry", async () => {
-    const { context } = lab.client();
-    const txn = vi.spyOn(context.store, "txn");
-    await lab.run(addToCounter(context, "c", 1n));
-    expect(txn.mock.calls.map(([{ success }]) => success[0]?.op)).toEqual(["range", "put"]);
-  });
-
-  test("on a member takes one transaction, even if another client has changed the counter", async () => {
+  test("takes one transaction, even if another client has changed the counter", async () => {
     await lab.run(addToCounter(lab.client().context, "c", 1n));
     const { context, calls } = lab.client();
-    const member = { ...context, store: overlay(context.store, { hasTxnExtras: true }) };
-    expect((await lab.run(addToCounter(member, "c", 1n))).value).toBe(2n);
+    expect((await lab.run(addToCounter(context, "c", 1n))).value).toBe(2n);
     expect(calls.map(({ kind }) => kind)).toEqual(["range", "txn"]);
   });
 

@@ -11,7 +11,6 @@ import { errBadField, errConflict, errContended, isReason } from "../../errors.t
 import type { Compare, KeyRange, KeyValue, Operation, TxnRequest, TxnResult } from "../../store/command.ts";
 import type { AsOf, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { type DedupParts, deduplicate } from "../dedup.ts";
-import { type LastSeen, remember } from "../last-seen.ts";
 import { prefixOf } from "../names.ts";
 import { type PutAt, isNotApplied, putAt } from "../put-at.ts";
 import { commit, readKeys, withRetries } from "../retry.ts";
@@ -49,9 +48,6 @@ interface Seen {
   /** 0: it did not exist. */
   readonly modRevision: number;
 }
-
-/** Lets an add take one round trip if no other client has changed the counter. */
-const lastSeen: LastSeen<Seen> = new WeakMap();
 
 /**
  * Adds to a counter and returns the total. Without an `idempotencyKey`, an unknown outcome is thrown as an error, because a retry could add
@@ -132,9 +128,8 @@ interface Addition {
 /** Repeats a compare-and-swap until it succeeds. A transaction that does not add returns the basis for the next one. */
 async function add(context: RecipeContext, target: Target, n: bigint, options: AddOptions, parts: DedupParts): Promise<Count> {
   const { key, shardKeys } = target;
-  const isMember = context.store.hasTxnExtras === true;
   const reads = [rangeOp(oneKey(key)), ...parts.reads, ...(shardKeys ? [rangeOp(shardKeys)] : [])];
-  const known = isMember ? await readLocally(context, key) : lastSeen.get(context.host)?.get(key);
+  const known = await readLocally(context, key);
   // Most counters have no shards, so the first attempt assumes that.
   let basis: Basis | undefined = known && { kind: "guess", own: known, shards: [] };
   let shardRaces = 0;
@@ -143,10 +138,7 @@ async function add(context: RecipeContext, target: Target, n: bigint, options: A
     if (shardRaces > SHARD_RACES_MAX) throw errContended({ retryAfterMs: CONTENDED_RETRY_MS });
     const request = addition ? additionTxn(key, addition, parts, reads) : txnOf([], reads);
     const result = await commit(context, request, { signal: options.signal, shouldRetry: isNotApplied });
-    if (addition && result.succeeded) {
-      if (!isMember) remember(lastSeen, context.host, key, { value: addition.own, modRevision: result.revision });
-      return withJson({ value: addition.total, revision: result.revision });
-    }
+    if (addition && result.succeeded) return withJson({ value: addition.total, revision: result.revision });
 
     const { own, records, shards } = foundByReads(result, parts);
     const recorded = parts.recorded(records);

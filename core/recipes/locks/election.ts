@@ -81,7 +81,7 @@ export class Leadership extends Hold {
   async proclaim(value: Bytes): Promise<void> {
     refuseOptions("leadership.proclaim", arguments[1]);
     const { key, lease, session } = this;
-    if (this.context.store.hasTxnExtras === true) {
+    if (this.context.store.isMember === true) {
       // A member has a new object for each request. Reading the revision of the value saves it a transaction that would fail.
       const own = await ownKey(this.context, key, session.signal);
       if (own !== undefined && own.value !== value) this.#value.modRevision = own.modRevision;

@@ -102,9 +102,9 @@ export async function tryPermits(context: RecipeContext, name: string, options: 
   const wanted = wantedOf(name, options);
   const lease = options.session?.id ?? options.id;
   const load = new QueueLoad(context, wanted.entryPrefix);
-  const signal = context.store.hasTxnExtras === true ? undefined : options.signal; // listening would cost a member more than the read
   // A refusal should not cost a write. Of clients that see the same free permits, those that join too late leave again.
-  const seen = await readState(context, wanted, signal, [rangeOp(oneKey(besideKey(wanted, lease ?? "0"))), ...load.reads]);
+  // The read has no signal, because listening would cost more than it does.
+  const seen = await readState(context, wanted, undefined, [rangeOp(oneKey(besideKey(wanted, lease ?? "0"))), ...load.reads]);
   const { limit } = seen;
   const isQueued = seen.kvs.length > 0;
   if (limit !== null && !isQueued) {

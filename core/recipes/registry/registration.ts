@@ -93,7 +93,7 @@ export async function registerOnMember(
   const session = Session.deferred(context, { id: lease, ttl });
   try {
     const seen = await readEntryKey(context, target);
-    const isOpen = seen.kv?.lease === lease || context.store.hasTxnExtras !== true;
+    const isOpen = seen.kv?.lease === lease;
     if (isOpen) await session.grant();
     const onlyOn = former === undefined ? {} : { onlyOn: [lease, former] };
     const entry = await registerEntry(context, target, value, isOpen ? lease : session, { replaces, seen, ...onlyOn, ...more });

@@ -30,7 +30,7 @@ export async function releaseOnlyHold<T>(
   isNamed: (key: Bytes) => boolean,
   write: (revocation: readonly Operation[]) => Promise<T>,
 ): Promise<{ readonly result: T } | undefined> {
-  if (store.isReplica !== true || store.hasTxnExtras !== true) return undefined;
+  if (store.isReplica !== true) return undefined;
   try {
     const expectedKeys = store.localLeaseKeys?.(lease) ?? [];
     if (expectedKeys.length === 0 || !expectedKeys.every(isNamed)) return undefined;
@@ -62,7 +62,7 @@ export async function commitAndRevoke<T>(
   isDue: (result: T) => boolean = () => true,
 ): Promise<T> {
   if (lease === undefined) return write([]);
-  if (context.store.hasTxnExtras === true) return write([extrasOp({ revokes: [lease] })]);
+  if (context.store.isMember === true) return write([extrasOp({ revokes: [lease] })]);
   const result = await write([]);
   if (isDue(result)) await withRetries(context, () => context.store.revoke(lease)).catch(ignoreForeignKeys);
   return result;

@@ -128,7 +128,7 @@ export class Session {
   }
 
   /**
-   * @internal Like `open`, for a store with `hasTxnExtras`: the first write of `putForSession` grants the lease. A server detaches most
+   * @internal Like `open`, for the store of a member: the first write of `putForSession` grants the lease. A server detaches most
    * sessions at once, so renewals begin only with the first use of `signal` or `over`.
    */
   static deferred(context: RecipeContext, options: SessionOptions, longest?: LongestTtl): Session {
@@ -348,7 +348,7 @@ export class Session {
 
 /** Opens a session whose first key is written with `putForSession`. If the store can do that, the same log entry grants the lease. */
 export function openSession(context: RecipeContext, options: SessionOptions, longest?: LongestTtl): Session | Promise<Session> {
-  return context.store.hasTxnExtras === true ? Session.deferred(context, options, longest) : Session.open(context, options, longest);
+  return context.store.isMember === true ? Session.deferred(context, options, longest) : Session.open(context, options, longest);
 }
 
 /** Revokes a lease that nobody uses again when the store is back. If that takes too long, it expires. */

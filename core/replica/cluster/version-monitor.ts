@@ -7,8 +7,10 @@
  *
  * The start of the hold time is in the cluster configuration (`MemberMeta.rulesSince`), so only a downgrade resets it, not a restart or a
  * change of leader. A new cluster does not wait, because it has no earlier release to return to.
+ *
+ * Nothing waits for `MINIMUM_STATE_VERSION`, because the transport admits no member that lacks it.
  */
-import { FIRST_STATE_VERSION } from "../../store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, MINIMUM_STATE_VERSION } from "../../store/state-machine-version.ts";
 import type { StateMachine } from "../../store/state-machine.ts";
 import { ALWAYS, type Consensus, type ConsensusMember } from "../consensus/consensus-port.ts";
 
@@ -19,12 +21,12 @@ export interface VersionMonitorOptions {
   readonly storeMs: () => number;
   /** The newest version that may take effect. */
   readonly newest: number;
-  /** Versions up to this one take effect as soon as every member supports them. */
-  readonly withoutHold: number;
   /** See `ReplicaOptions.upgradeHoldMs`. */
   readonly holdMs: number;
-  /** Proposes a newer version in the background. */
-  readonly raise: (rules: number) => void;
+  /** Proposes a newer version. */
+  readonly raise: (rules: number) => Promise<unknown>;
+  /** Runs a job that nobody waits for, and logs its failure. */
+  readonly background: (what: string, job: () => Promise<unknown>) => void;
   readonly onNotice: (level: "info" | "warn", message: string, details?: Record<string, unknown>) => void;
 }
 
@@ -47,6 +49,7 @@ export class VersionMonitor {
   #activeVersion: number | null = null;
   #checkedAt = -Infinity;
   #raisedAt = -Infinity;
+  #raisingToMinimum: Promise<unknown> | undefined;
   /** The last version announced in the log, to announce each only once. */
   #announced = FIRST_STATE_VERSION;
 
@@ -57,11 +60,16 @@ export class VersionMonitor {
   /** @param now time of the monotonic clock in milliseconds @param leading whether this member leads */
   tick(now: number, leading: boolean): void {
     // The first clients of a new cluster should already get the newest version.
-    const mayBeNew = leading && this.#options.store.rules === FIRST_STATE_VERSION;
+    const mayBeNew = leading && this.#options.store.rules < this.#options.newest;
     if (!mayBeNew && now - this.#checkedAt < CHECK_INTERVAL_MS) return;
     this.#checkedAt = now;
     this.#logRaised();
     if (leading && now - this.#raisedAt >= RETRY_MS) this.#advance(now);
+  }
+
+  /** Proposes `MINIMUM_STATE_VERSION`, once for all who wait for it. Any member may do this. @throws QuorateError as a write does */
+  raiseToMinimum(): Promise<unknown> {
+    return (this.#raisingToMinimum ??= this.#options.raise(MINIMUM_STATE_VERSION).finally(() => (this.#raisingToMinimum = undefined)));
   }
 
   /** See `MemberStatus.upgradeHoldEndsAt`. */
@@ -74,23 +82,26 @@ export class VersionMonitor {
   }
 
   #advance(now: number): void {
-    const { consensus, raise } = this.#options;
+    const { consensus, store, raise } = this.#options;
+    if (store.rules < MINIMUM_STATE_VERSION) return this.#start(now, () => this.raiseToMinimum());
     const members = consensus.members();
     const upgrade = this.#upgradeOf(members);
     if (upgrade.state === "none" || !this.#areRunning(members)) return;
     if (upgrade.state === "held") return this.#announce(upgrade.version, upgrade.endsAtMs);
+    this.#start(now, () => raise(upgrade.version));
+  }
+
+  #start(now: number, raise: () => Promise<unknown>): void {
     this.#raisedAt = now;
-    raise(upgrade.version);
+    this.#options.background("raising the state-machine version", raise);
   }
 
   #upgradeOf(members: readonly ConsensusMember[]): Upgrade {
-    const { store, storeMs, holdMs, withoutHold } = this.#options;
+    const { storeMs, holdMs } = this.#options;
     const support = this.#newerSupport(members);
     if (support === undefined) return { state: "none" };
     const endsAtMs = support.sinceMs + holdMs;
     if (storeMs() >= endsAtMs) return { state: "due", version: support.version };
-    const exemptVersion = Math.min(support.version, withoutHold);
-    if (exemptVersion > store.rules) return { state: "due", version: exemptVersion };
     return { state: "held", version: support.version, endsAtMs };
   }
 
@@ -125,6 +136,7 @@ export class VersionMonitor {
     const before = this.#activeVersion;
     this.#activeVersion = store.rules;
     if (before === null || before === store.rules) return;
+    this.#raisedAt = -Infinity;
     // In a new cluster, no member has run an earlier release, and one that joins has published nothing yet.
     if (consensus.members().every(({ meta }) => (meta.rulesSince ?? ALWAYS) === ALWAYS)) return;
     onNotice("info", "the upgrade is complete: members can no longer return to the earlier release", { rules: store.rules });

@@ -21,15 +21,13 @@ interface Situation {
   readonly lacksDisk?: "here" | "elsewhere";
   /** An alarm of another member. */
   readonly alarm?: "raised" | "proposed";
-  readonly rules?: number;
 }
 
 /** @returns what has happened, in order */
-function admit(command: CommandBody, { isFollower = false, usedBytes = 0, lacksDisk, alarm, rules = 2 }: Situation): string[] {
+function admit(command: CommandBody, { isFollower = false, usedBytes = 0, lacksDisk, alarm }: Situation): string[] {
   const events: string[] = [];
   const manager = new QuotaManager({
     store: {
-      rules,
       quotaBytes: QUOTA_BYTES,
       revision: 1,
       compactedRevision: 1,
@@ -52,7 +50,7 @@ function admit(command: CommandBody, { isFollower = false, usedBytes = 0, lacksD
   } as unknown as QuotaManagerOptions);
   if (alarm === "proposed") manager.alarmProposed(2, { kind: "alarm", action: "activate", alarm: ALARM });
   try {
-    events.push(manager.admit(command, 10)!.length === 0 ? "admitted" : "admitted, with the alarm disarmed");
+    events.push(manager.admit(command, 10) ? "admitted" : "deferred");
   } catch (error) {
     events.push(isQuorateError(error) ? error.reason : String(error));
   }
@@ -70,7 +68,6 @@ test.each<[string, CommandBody, Situation, string[]]>([
   ["a move beyond the quota", MOVE, { usedBytes: 995 }, ["admitted"]],
   ["a move far beyond the quota", MOVE, { usedBytes: 5_000 }, ["alarm: the space quota is exceeded", "noSpace"]],
   ["a move during an alarm", MOVE, { alarm: "raised" }, ["alarm reviewed", "admitted"]],
-  ["the same before version 2", MOVE, { alarm: "raised", rules: 1 }, ["alarm reviewed", "admitted, with the alarm disarmed"]],
   ["a claim on a full disk", request("claim"), { lacksDisk: "here" }, ["noSpace"]],
   ["a refusal on a full disk", request("refuse"), { lacksDisk: "here" }, ["noSpace"]],
   ["a reply's record on a full disk", request("record"), { lacksDisk: "here" }, ["admitted"]],

@@ -59,7 +59,6 @@ export interface QuotaManagerOptions {
 
 type AlarmCommand = Extract<CommandBody, { readonly kind: "alarm" }>;
 
-const NONE: readonly Alarm[] = [];
 const CHECK_INTERVAL_MS = 1_000;
 
 /** Such commands precede or replace writes that are refused, so any number of them could fill a disk. */
@@ -99,50 +98,46 @@ export class QuotaManager {
   /**
    * Decides whether a command may be proposed now. May propose a compaction first.
    * @param bytes encoded size of the command, as an estimate of what it adds
-   * @returns alarms to disarm for this command alone; nearly always none. Undefined: try again at the next tick
+   * @returns false to try again at the next tick
    * @throws QuorateError noSpace, tooManyRequests
    */
-  admit(command: CommandBody, bytes: number): readonly Alarm[] | undefined {
+  admit(command: CommandBody, bytes: number): boolean {
     const { store, room, isLeading } = this.#options;
     const lacksDisk = room.majorityLacksDisk;
     const isFarBelowQuota = store.sizeBytes() + bytes <= this.quotaBytes * HISTORY_QUOTA_PART;
-    if (isFarBelowQuota && !lacksDisk && !this.#isAlarmed()) return NONE;
+    if (isFarBelowQuota && !lacksDisk && !this.#isAlarmed()) return true;
 
     if (lacksDisk && beginsRequestRecord(command)) throw errNoSpace();
-    if (!mayGrow(command)) return NONE;
+    if (!mayGrow(command)) return true;
     if (isLeading()) return this.#admitAsLeader(command, bytes, lacksDisk);
     // The leader decides about the quota, and raises the alarm.
     if (lacksDisk && !store.isSpaceFreeing(command)) throw errNoSpace();
-    return NONE;
+    return true;
   }
 
   /** Like `admit`, for a command that may add data. Raises the alarm if it does not fit. */
-  #admitAsLeader(command: CommandBody, bytes: number, lacksDisk: boolean): readonly Alarm[] | undefined {
+  #admitAsLeader(command: CommandBody, bytes: number, lacksDisk: boolean): boolean {
     const { store, alarms } = this.#options;
     const fits = !lacksDisk && this.#freeSpace(bytes, { partly: false });
     if (this.#isAlarmed()) this.#disarmAlarm(); // hosts that are idle between requests have no ticks
-    const raised = this.#raised();
-    if (fits && raised.length === 0) return this.#isFreed(bytes) || store.isSpaceFreeing(command) ? NONE : this.#admitWhenFreed(bytes);
+    if (fits && this.#raised().length === 0) return this.#isFreed(bytes) || store.isSpaceFreeing(command) || this.#admitWhenFreed(bytes);
 
-    if (store.isSpaceFreeing(command) && this.#makeRoomBeyondQuota(bytes, lacksDisk)) {
-      const runsDespiteAlarm = store.rules >= 2;
-      return runsDespiteAlarm ? NONE : raised;
-    }
+    if (store.isSpaceFreeing(command) && this.#makeRoomBeyondQuota(bytes, lacksDisk)) return true;
     if (!fits) alarms.raiseNoSpace(this.#describeShortage(lacksDisk));
     // A command that fits is also refused until the alarm is disarmed: in the log, refused writes could fill the disk again.
     throw errNoSpace();
   }
 
   /** Like `admit`, for a write that fits once compacted history is freed. The store is not full, so no alarm is raised. */
-  #admitWhenFreed(bytes: number): readonly Alarm[] | undefined {
+  #admitWhenFreed(bytes: number): boolean {
     const { store, monotonicMs, cancelExports, canWait } = this.#options;
     const { compactedRevision } = store;
     if (this.#waiting?.compactedRevision !== compactedRevision) this.#waiting = { compactedRevision, sinceMs: monotonicMs() };
     const waitedMs = canWait ? monotonicMs() - this.#waiting.sinceMs : Infinity;
-    if (waitedMs < UNFREED_EXPORT_MS_MAX) return undefined;
+    if (waitedMs < UNFREED_EXPORT_MS_MAX) return false;
     cancelExports();
-    if (this.#isFreed(bytes)) return NONE;
-    if (waitedMs < UNFREED_WAIT_MS_MAX) return undefined;
+    if (this.#isFreed(bytes)) return true;
+    if (waitedMs < UNFREED_WAIT_MS_MAX) return false;
     throw errTooManyRequests();
   }
 

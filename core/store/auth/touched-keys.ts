@@ -11,15 +11,8 @@ import type { V2Command } from "../v2-tree/v2-command.ts";
  * Called for each range that a request accesses. Throws to refuse the request.
  * @param by the operation that writes the range; undefined for keys that are accessed through their lease
  * @param compare the comparisons that guard the operation
- * @param branch the operations that run together with it, including itself
  */
-export type Touch = (
-  need: "read" | "write",
-  range: KeyRange,
-  by?: Writing,
-  compare?: readonly Compare[],
-  branch?: readonly Operation[],
-) => void;
+export type Touch = (need: "read" | "write", range: KeyRange, by?: Writing, compare?: readonly Compare[]) => void;
 
 export type Writing = Exclude<Operation, { readonly op: "range" | "txn" }> | ({ readonly op: "v2" } & V2Command);
 
@@ -29,21 +22,21 @@ export type KeysOf = (lease: LeaseId) => readonly Bytes[];
 /** Reports all ranges that a transaction may access, in both branches. */
 export function touchTxn({ compare, success, failure }: TxnRequest, touch: Touch): void {
   for (const range of compare) touch("read", range);
-  for (const operation of success) touchOperation(operation, touch, compare, success);
+  for (const operation of success) touchOperation(operation, touch, compare);
   for (const operation of failure) touchOperation(operation, touch);
 }
 
-function touchOperation(operation: Operation, touch: Touch, compare?: readonly Compare[], branch?: readonly Operation[]): void {
+function touchOperation(operation: Operation, touch: Touch, compare?: readonly Compare[]): void {
   switch (operation.op) {
     case "range":
       return touch("read", operation);
     case "put":
-      return touch("write", { key: operation.key, end: EMPTY }, operation, compare, branch);
+      return touch("write", { key: operation.key, end: EMPTY }, operation, compare);
     case "append":
       return touch("write", { key: operation.prefix, end: prefixEnd(operation.prefix) }, operation);
     case "delete":
       if (operation.prevKv) touch("read", operation);
-      return touch("write", operation, operation, compare, branch);
+      return touch("write", operation, operation, compare);
     case "txn":
       return touchTxn(operation, touch);
   }

@@ -61,8 +61,8 @@ export const MEMBER_MUTANTS: readonly Mutant[] = [
       },
       {
         file: "core/replica/proposals.ts",
-        find: "    if (isLeaderCommand(unwrap(body))) throw errNotLeader();",
-        replace: "    if (isLeaderCommand(unwrap(body)) && this.pending < 0) throw errNotLeader();",
+        find: " && !holdsUnderAnyLeader) throw errNotLeader();",
+        replace: " && !holdsUnderAnyLeader && this.pending < 0) throw errNotLeader();",
       },
     ],
   },

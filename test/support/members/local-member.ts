@@ -14,6 +14,7 @@ import type { Member, MemberStatus, PeerInfo, ProposalAttributes, ClusterChange 
 import type { CommandAuth } from "../../../core/store/auth/auth-change.ts";
 import type { Applied, Command, CommandBody, LeaseId, Result, ResultOf } from "../../../core/store/command.ts";
 import type { StateWriter } from "../../../core/store/snapshot/snapshot.ts";
+import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";
 
 const TERM = 2;
@@ -35,6 +36,7 @@ export class LocalMember implements Member {
   readonly #deadlines = new Map<LeaseId, number>();
 
   constructor() {
+    this.store.state.setVersion(LATEST_STATE_VERSION);
     this.store.leaseTable.listen({
       granted: (id, ttlSeconds) => void this.#deadlines.set(id, this.#nowMs + ttlSeconds * 1000),
       revoked: (id) => void this.#deadlines.delete(id),

@@ -15,7 +15,6 @@ export class CheckedCall implements Call {
   readonly member: Call["member"];
   readonly store: Call["store"];
   readonly once: Call["once"];
-  readonly otherFingerprint: Call["otherFingerprint"];
   readonly context: Call["context"];
   readonly services: Call["services"];
   /** Created lazily, because most requests do not wait. */
@@ -35,7 +34,6 @@ export class CheckedCall implements Call {
     this.member = given.member;
     this.store = given.store;
     this.once = given.once;
-    this.otherFingerprint = given.otherFingerprint;
     this.context = given.context;
     this.services = given.services;
   }

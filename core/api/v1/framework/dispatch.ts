@@ -96,10 +96,8 @@ export class Dispatcher {
       "cache-control": "no-store",
       ...reply.headers,
     };
-    if (member.store.recordsRequests === true) {
-      if (member.members().length > 1) headers[FAILOVER] = "true";
-      else if (isDurable === true) headers[REPEATS] = "true";
-    }
+    if (member.members().length > 1) headers[FAILOVER] = "true";
+    else if (isDurable === true) headers[REPEATS] = "true";
     if (request.serveSubrequest !== undefined) headers[CALLS] = "true";
     if (headers["cache-control"] !== "no-store") headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${VARY}` : VARY;
     if (request.method !== "HEAD" || typeof reply.body !== "string") return { ...reply, headers };
@@ -175,7 +173,6 @@ export class Dispatcher {
       if (alwaysNeedsLeader(entry.operation, head.request) && isLeaderless(member) && !passesOnRenewal(entry.operation, member))
         throw errNoLeader();
       await this.#catchUp(head.request);
-      if (entry.operation.needsTxnExtras?.(body as never) === true) await this.#awaitTxnExtras();
       const key = idempotencyKeyOf(head.request);
       const call = this.#callOf(entry, head, body);
       if (head.request instanceof ForwardedRequest) head.request.isAccepted = true;
@@ -189,12 +186,6 @@ export class Dispatcher {
       head.member.audit?.refused(error);
       throw withMissingGrant(error, { ...head, body, services: this.#services }, entry.operation);
     }
-  }
-
-  /** Gives up silently, because the handler refuses the request then. */
-  async #awaitTxnExtras(): Promise<void> {
-    const { member, host } = this.#services;
-    for (let left = UPGRADE_POLLS; left > 0 && member.store.hasTxnExtras !== true; left--) await host.sleep(UPGRADE_POLL_MS);
   }
 
   #callOf({ operation }: Entry, head: Head, body: unknown): CheckedCall {
@@ -277,8 +268,6 @@ export class Dispatcher {
   }
 }
 
-/** Three seconds in total, which is less than the default timeout of the client. */
-const [UPGRADE_POLLS, UPGRADE_POLL_MS] = [30, 100];
 const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 
 /** What a stream acquires belongs to its connection, so each delivery needs its own, whatever its idempotency key. */

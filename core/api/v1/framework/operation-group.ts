@@ -7,8 +7,8 @@ export interface OperationGroup {
   /** The heading in the OpenAPI document. It has no other effect. */
   readonly tag: string;
   /**
-   * Marks writes as built by a recipe of the server. The permission check then trusts their values, instead of recognizing each as a step
-   * of the recipe (core/access/recipe-steps.ts). Set it only if a caller cannot choose the keys and values freely.
+   * Marks writes as built by a recipe of the server, which lets verbs such as `take` make them (core/tokens/verbs.ts). Set it only if a
+   * caller cannot choose the keys and values freely.
    */
   readonly writesAsRecipe?: true;
   /**

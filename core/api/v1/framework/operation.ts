@@ -84,8 +84,6 @@ export interface OperationSpec<P extends z.ZodObject, Q extends z.ZodObject, H e
   readonly replay?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply;
   /** For replies that can be too large for a record. Default: a reply is recorded as it is. */
   readonly replyCodec?: ReplyCodec;
-  /** Whether a request needs `Store.hasTxnExtras`. It then waits briefly for that, which a new cluster has a moment after its election. */
-  readonly needsTxnExtras?: (body: BodyOf<B>) => boolean;
   /** Whether a follower leaves a request to the leader: see at-leader.ts. It must not wait for other clients, or have a large reply. */
   readonly runsAtLeader?: (call: Call<z.output<P>, z.output<Q>, z.output<H>, BodyOf<B>>) => boolean;
   /** Whether it keeps a lease alive. A member that cannot apply writes leaves it to the leader, instead of refusing it. */
@@ -139,8 +137,6 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extend
   readonly store: MemberStore;
   /** From `Idempotency-Key`: a repeated write in the same session has no second effect. */
   readonly once: CommandSession | undefined;
-  /** For a handler that catches the errors of its commands, and so has to call `withEitherFingerprint` itself. */
-  readonly otherFingerprint?: number | undefined;
   readonly context: RecipeContext;
   /** Fires if the client disconnects before the reply begins. In a long poll, also if the member stops or has no leader. */
   readonly signal: AbortSignal;
@@ -150,11 +146,10 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extend
 /** An operation without its type parameters, for the router and the OpenAPI document. */
 export type Operation = Omit<
   OperationSpec<z.ZodObject, z.ZodObject, z.ZodObject, z.ZodType | typeof BYTES>,
-  "handle" | "replay" | "needsTxnExtras" | "runsAtLeader"
+  "handle" | "replay" | "runsAtLeader"
 > & {
   readonly method: Method;
   readonly path: string;
-  readonly needsTxnExtras?: (body: never) => boolean;
   readonly runsAtLeader?: (call: never) => boolean;
   readonly repeat: RepeatPolicy;
   readonly replay: ((call: Call, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply) | undefined;

@@ -14,20 +14,18 @@ export function hasTtl({ success, failure }: TxnRequest): boolean {
 
 /**
  * Replaces each `ttl` with an implicit lease, which its branch grants if it runs. A branch may get a further operation at its end.
- * @returns the transaction, and the leases to grant before it while an upgrade rules out implicit ones. Those that stay unused expire.
  */
 export function withLeases(
   { store, context }: { readonly store: MemberStore; readonly context: RecipeContext },
   request: TxnRequest,
-): { readonly request: TxnRequest; readonly grantFirst: readonly LeaseGrant[] } {
-  const grantFirst: LeaseGrant[] = [];
+): { request: TxnRequest; grantFirst: LeaseGrant[] } {
   const branchOf = (operations: readonly Operation[], grants: LeaseGrant[]): Operation[] =>
     operations.map((one) => {
       if (one.op === "txn") return hasTtl(one) ? { op: "txn", ...rewrite(one) } : one;
       const ttlSeconds = ttlSecondsOf(one);
       if (ttlSeconds === undefined) return one;
       const grant = { id: randomLease(context), ttlSeconds: Math.max(ttlSeconds, store.minLeaseTtlSeconds), isImplicit: true as const };
-      (store.hasTxnExtras ? grants : grantFirst).push(grant);
+      grants.push(grant);
       return { ...one, ttlSeconds: undefined, lease: grant.id };
     });
   const rewrite = (txn: TxnRequest): TxnRequest => {
@@ -37,5 +35,5 @@ export function withLeases(
     if (onFailure.length > 0) failure.push(extrasOp({ grants: onFailure }));
     return { compare: txn.compare, success, failure, ...(onSuccess.length > 0 && { extras: { grants: onSuccess } }) };
   };
-  return { request: rewrite(request), grantFirst };
+  return { request: rewrite(request), grantFirst: [] };
 }

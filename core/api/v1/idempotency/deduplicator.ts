@@ -9,8 +9,7 @@ import { CheckedCall } from "../framework/checked-call.ts";
 import type { Call, Operation } from "../framework/operation.ts";
 import type { V1Services } from "../framework/services.ts";
 import { recordsOfCaller } from "./caller-records.ts";
-import { mayWriteDedupKeys, refuseRepeat } from "./earlier-releases.ts";
-import { IDEMPOTENCY_KEY, commandSessions, isRequestId, leaseOfSession, replySession, withEitherFingerprint } from "./idempotency-key.ts";
+import { IDEMPOTENCY_KEY, commandSession, isRequestId, leaseOfSession, replySession } from "./idempotency-key.ts";
 import { planDeduplication } from "./plan.ts";
 import { judgeRecords, recordBytes, recordBytesMax, withoutNewRecords } from "../../../replica/space/record-space.ts";
 import { type Delivery, RepeatedRequests } from "./repeated-requests.ts";
@@ -43,27 +42,23 @@ export class Deduplicator {
   /** Runs the handler of an operation, or returns the outcome of an earlier delivery. */
   async handle(operation: Operation, call: Call, key: string): Promise<ApiReply> {
     const { store } = this.#services.member;
-    const plan = planDeduplication(operation, isRequestId(key) ? "requestId" : "ownKey", store);
+    const plan = planDeduplication(operation, isRequestId(key) ? "requestId" : "ownKey");
     if (plan.kind === "none") return operation.handle(call);
     const sender = await identifyCaller(call);
     const keyed = { operation, call, key, sender };
     if (plan.kind === "commandSession") return this.#runInSession(keyed);
     if (store.auth.enabled && nameOf(sender) === "") throw errUserEmpty(); // a claim is a write
     if (plan.kind === "dedupKey") return this.#runWithDedupKey(keyed, plan.recordsReply);
-    if (plan.kind === "unrecorded") return this.#runUnrecorded(keyed);
     return this.#repeatedRequests.handle(await prepareDelivery(keyed), plan.kind === "recordInTxn");
   }
 
   /** Runs the handler with `Call.once`. */
   async #runInSession({ operation, call, key, sender }: KeyedRequest): Promise<ApiReply> {
-    const { store } = this.#services.member;
     const isGenerated = isRequestId(key);
     // The session of a request ID may hold the reply, so the commands need another one.
     const name = isGenerated && operation.recordsReply !== undefined ? `commands of ${key}` : key;
-    const { once, otherFingerprint } = await commandSessions(call, sender, name, !isGenerated);
-    return withEitherFingerprint(store, once, otherFingerprint, (session) =>
-      operation.handle(new CheckedCall({ ...call, once: session, otherFingerprint }, call)),
-    );
+    const once = await commandSession(call, sender, name, !isGenerated);
+    return operation.handle(new CheckedCall({ ...call, once }, call));
   }
 
   async #runWithDedupKey(keyed: KeyedRequest, recordsReply: boolean): Promise<ApiReply> {
@@ -90,14 +85,6 @@ export class Deduplicator {
       onWarning?.(WARNINGS[state], { bytes: recordBytes(member.store), bytesMax });
     }
     return state === "full" ? withoutNewRecords(layout, context.store, bytesMax) : layout;
-  }
-
-  async #runUnrecorded(keyed: KeyedRequest): Promise<ApiReply> {
-    const wouldDouble = keyed.operation.repeat === "note";
-    if (wouldDouble && mayWriteDedupKeys(this.#services, keyed.sender)) return this.#runWithDedupKey(keyed, false);
-    const { session, run, waitMs } = await prepareDelivery(keyed);
-    if (wouldDouble) await refuseRepeat(this.#services, session);
-    return run(waitMs);
   }
 }
 

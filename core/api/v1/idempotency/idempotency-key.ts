@@ -1,13 +1,12 @@
 /** Derives sessions of the store (core/store/sessions.ts) from the header `Idempotency-Key`. */
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
-import { errBadField, isQuorateError, isReason } from "../../../errors.ts";
+import { errBadField, isQuorateError } from "../../../errors.ts";
 import { REQUEST_ID_PREFIX } from "../../../recipes/request-id.ts";
 import type { LeaseId, CommandSession } from "../../../store/command.ts";
 import { unsharedLeaseId } from "../../../store/lease/shared-lease-ids.ts";
 import { finishHash, hashBytes } from "../../../store/mvcc/version.ts";
 import { ONE_COMMAND, ONE_REQUEST, isRequestSession } from "../../../store/sessions.ts";
-import { TENANT_STATE_VERSION } from "../../../store/state-machine-version.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { Caller } from "../../../access/caller.ts";
 import type { ApiRequest } from "../../http/exchange.ts";
@@ -65,51 +64,22 @@ function toSequence(digest: Bytes): number {
 /**
  * The session for the commands of a request. Its sequence number is the fingerprint, so the store refuses a different request of the sender
  * with the same key. Hashing keeps the name of the session within its limits, whatever key the client chooses.
- * @param includesHeaders false covers only the method, the URL and the body, as in all sessions that releases before 0.4 have stored
- * @returns also the fingerprint that was not chosen
+ * @param includesHeaders false covers only the method, the URL and the body, which is enough for a random key
  */
-export async function commandSessions(
-  call: Fingerprinted,
-  caller: Caller,
-  key: string,
-  includesHeaders: boolean,
-): Promise<{ readonly once: CommandSession; readonly otherFingerprint?: number }> {
-  if (isRequestId(key)) return { once: requestSession(call.request, caller, key) };
-  const { store } = call.services.member;
+export async function commandSession(call: Fingerprinted, caller: Caller, key: string, includesHeaders: boolean): Promise<CommandSession> {
+  if (isRequestId(key)) return requestSession(call.request, caller, key);
   const nameSession = async (sender: string): Promise<string> => ONE_COMMAND + btoa(await sha256(utf8Encode(`${sender}\n${key}`)));
-  const [current, earlier, ofUser] = await Promise.all([
-    fingerprint(call).then(toSequence),
-    sha256(contentOf(call.request)).then(toSequence),
+  const [digest, client] = await Promise.all([
+    includesHeaders ? fingerprint(call) : sha256(contentOf(call.request)),
     nameSession(caller.user ?? ""),
   ]);
-  // Before state-machine version 8, tokens use their user's session too, so a retry must look there during an upgrade and just after it.
-  const isOfUser =
-    (caller.scope === undefined && caller.identity === undefined) ||
-    store.rules < TENANT_STATE_VERSION ||
-    [current, earlier].some((sequence) => isRecorded(store, { client: ofUser, sequence }));
-  const client = isOfUser ? ofUser : await nameSession(senderOf(caller));
-  return { once: { client, sequence: includesHeaders ? current : earlier }, otherFingerprint: includesHeaders ? earlier : current };
+  const ofUser = { client, sequence: toSequence(digest) };
+  // A table that was stored before state-machine version 8 has the requests of tokens in their user's session.
+  const isOfUser = (caller.scope === undefined && caller.identity === undefined) || isRecorded(call.services.member.store, ofUser);
+  return isOfUser ? ofUser : { ...ofUser, client: await nameSession(senderOf(caller)) };
 }
 
-/**
- * Runs commands in a session, and again if an earlier delivery was recorded with the other fingerprint. Choosing beforehand would not be
- * enough: this member may not have applied that delivery yet.
- */
-export async function withEitherFingerprint<T>(
-  store: StoreView,
-  session: CommandSession,
-  otherFingerprint: number | undefined,
-  run: (session: CommandSession) => Promise<T> | T,
-): Promise<T> {
-  try {
-    return await run(session);
-  } catch (error) {
-    if (otherFingerprint === undefined || !isReason(error, "keyReused")) throw error;
-    const other = { ...session, sequence: otherFingerprint };
-    if (!isRecorded(store, other)) throw error;
-    return run(other);
-  }
-}
+export const withEitherFingerprint = <T>(_s: unknown, one: CommandSession, _o: unknown, run: (one: CommandSession) => T): T => run(one);
 
 /** Whether this very request was executed in the session. */
 function isRecorded(store: StoreView, session: CommandSession): boolean {
@@ -123,7 +93,7 @@ function isRecorded(store: StoreView, session: CommandSession): boolean {
 
 /**
  * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same
- * sender finds it. A different request with the key is independent, because releases before 0.3 ignored the key for these operations.
+ * sender finds it. A different request with the key is independent.
  */
 export async function replySession(call: Fingerprinted, caller: Caller, key: string): Promise<CommandSession> {
   if (isRequestId(key)) return requestSession(call.request, caller, key);

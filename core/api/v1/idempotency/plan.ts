@@ -1,5 +1,4 @@
 /** Selects how a request with an `Idempotency-Key` is deduplicated. All members must make the same choice, also those of other releases. */
-import type { StoreView } from "../../../store/store-view.ts";
 import type { Operation } from "../framework/operation.ts";
 
 /** Whether a client library has generated the key for one request, or the caller has chosen it. */
@@ -16,20 +15,17 @@ export type DeduplicationPlan =
   /** In a record that is part of the handler's transaction. */
   | { readonly kind: "recordInTxn" }
   /** In a claim before the handler runs, which its reply then replaces. */
-  | { readonly kind: "claimAndReply" }
-  /** Before version 6, which records no replies: see earlier-releases.ts. */
-  | { readonly kind: "unrecorded" };
+  | { readonly kind: "claimAndReply" };
 
-/** Returns the plan for an operation. The state-machine version alone does not decide: a Durable Object records requests at any. */
+/** Returns the plan for an operation. */
 export function planDeduplication(
   { repeat, recordsReply, replay }: Pick<Operation, "repeat" | "recordsReply" | "replay">,
   keyKind: KeyKind,
-  { recordsRequests = false, hasTxnExtras = false }: Pick<StoreView, "recordsRequests" | "hasTxnExtras">,
 ): DeduplicationPlan {
   if (repeat === "none") return { kind: "none" };
   if (repeat === "command") return { kind: "commandSession" };
-  if (repeat === "note" && keyKind === "ownKey") return { kind: "dedupKey", recordsReply: recordsRequests && recordsReply === "always" };
-  if (replay !== undefined && hasTxnExtras) return { kind: "recordInTxn" };
-  if (repeat === "note" && recordsReply !== undefined) return { kind: "dedupKey", recordsReply: recordsRequests };
-  return { kind: recordsRequests ? "claimAndReply" : "unrecorded" };
+  if (repeat === "note" && keyKind === "ownKey") return { kind: "dedupKey", recordsReply: recordsReply === "always" };
+  if (replay !== undefined) return { kind: "recordInTxn" };
+  if (repeat === "note" && recordsReply !== undefined) return { kind: "dedupKey", recordsReply: true };
+  return { kind: "claimAndReply" };
 }

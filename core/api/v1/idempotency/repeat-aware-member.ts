@@ -68,7 +68,7 @@ export class RepeatAwareMember extends ForwardingMember {
  * @throws QuorateError the refusal, or the error of the earlier delivery
  */
 export async function settleRefusal(refusal: QuorateError, member: Member, session: CommandSession): Promise<Applied> {
-  if (isRequestSession(session.client) && member.store.recordsRequests === true) {
+  if (isRequestSession(session.client)) {
     try {
       return await member.propose(refusalCommand(refusal), { session });
     } catch (error) {

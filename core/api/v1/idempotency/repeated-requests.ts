@@ -296,7 +296,8 @@ function withoutNewLeases(store: Store): Store {
       throw isReason(error, "leaseNotFound") ? errEnded() : error;
     });
   };
-  return overlay(store, { hasTxnExtras: false, grant });
+  // As for a client, a recipe then grants the lease with a call of its own, instead of within its transaction.
+  return overlay(store, { isMember: false, grant });
 }
 
 function replyOf(ending: Ending): ApiReply {

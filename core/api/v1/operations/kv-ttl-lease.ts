@@ -29,14 +29,14 @@ export async function prepareTtlLease(
   const id = once === undefined ? randomLease(context) : leaseOfSession(once);
   const { store } = services.member;
   // The lease exists already if a key is used again after its session has expired.
-  if (store.hasTxnExtras === true && (once === undefined || store.lease(id) === undefined)) {
+  if (once === undefined || store.lease(id) === undefined) {
     return { id, ttl: seconds, extras: { grants: [{ id, ttlSeconds: Math.max(seconds, services.minLeaseTtlSeconds), isImplicit: true }] } };
   }
   try {
     // Granting it again would extend the key's TTL.
-    if (once === undefined || stateOf(once, services) === "new") await context.store.grant(id, seconds);
+    if (stateOf(once, services) === "new") await context.store.grant(id, seconds);
   } catch (error) {
-    if (once === undefined || !isStoreFull(error)) throw error;
+    if (!isStoreFull(error)) throw error;
     await settleRefusal(error, services.member, once);
   }
   return { id, ttl: seconds };

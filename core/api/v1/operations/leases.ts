@@ -128,7 +128,7 @@ const revoke = operation("DELETE", "/v1/leases/{lease}", () => ({
     await context.recorder?.claim();
     if (compares.length > 0) {
       const { succeeded } = await store.txn(txnOf(compares, []), { signal });
-      const isRecorded = call.request.header("idempotency-key") !== undefined && call.services.member.store.recordsRequests === true;
+      const isRecorded = call.request.header("idempotency-key") !== undefined;
       const wasHeld = !isRecorded && (await wasHeldAtFirst(call, params.lease, compares[0]!, succeeded));
       if (!succeeded) {
         const details = await endOf(call, params.lease, compares[0]!);

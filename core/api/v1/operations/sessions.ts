@@ -1,6 +1,6 @@
 /** Operations for the sessions of the console: see session-tokens.ts. */
 import * as z from "zod";
-import { errAuthNotEnabled, errBadField, errUnsupported } from "../../../errors.ts";
+import { errAuthNotEnabled, errBadField } from "../../../errors.ts";
 import type { Member } from "../../../replica/member.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { isSessionToken } from "../../../tokens/session-mark.ts";
@@ -39,21 +39,10 @@ const create = operation("POST", "/v1/sessions", () => ({
     // The new session would outlast either of them.
     if (caller.sessionId !== undefined || caller.identity !== undefined)
       throw errBadField("authorization", "authorization: must be a password or a login token");
-    await checkMembersKnowSessions(services);
     const { token, expiresAtMs } = await new TokenIssuer({ ...services, member }).issueSession(caller);
     return json(201, { token, expiresAt: expiresAtMs });
   },
 }));
-
-const BEFORE_SESSIONS = /^0\.(\d|10)\./;
-
-/** A member that is down must not prevent a sign-in. @throws QuorateError unsupported during a rolling upgrade */
-async function checkMembersKnowSessions({ member, factsOf }: V1Services): Promise<void> {
-  const peers = member.members().filter(({ id }) => id !== member.memberId);
-  const facts = await Promise.all(peers.map(async ({ id }) => factsOf?.(id)));
-  if (facts.some((one) => BEFORE_SESSIONS.test(one?.version ?? "")))
-    throw errUnsupported("a member runs a release before 0.11, which would refuse the session: upgrade all members first");
-}
 
 const end = operation("POST", "/v1/sessions/end", () => ({
   group: GROUPS.tokens,

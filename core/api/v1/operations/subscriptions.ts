@@ -168,7 +168,6 @@ const put = operation("PUT", PATH, () => ({
     queue: nameParam.optional().describe("Queue that gets the messages. Default: the name of the subscription."),
     target: targetIn.optional().describe("Target of the queue, set in the same transaction. Default: the queue stays as it is."),
   }),
-  needsTxnExtras: ({ target }) => target !== undefined,
   replies: {
     200: { description: "The subscription existed.", schema: declaredOut },
     201: { description: "The subscription is created.", schema: declaredOut },

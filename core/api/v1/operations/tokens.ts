@@ -127,7 +127,6 @@ const revoke = operation("POST", "/v1/tokens/revoke", () => ({
     "Send the token itself, which anyone who has it may do, or its ID, which requires the role `root`. The token that it is derived from stays valid. Its streams and waiting calls end, and its schedules, targets and subscriptions stop. A token belongs to one namespace, and must be revoked there, but the default store of a cluster revokes an ID in its namespaces too. If it is also the credential of the request, and has already expired or been revoked, the response is 401 with `ended: true`.",
   body: z.strictObject({
     token: z.string().optional(),
-    keepParent: z.literal(true).optional().describe("Has no effect: the parent of a derived token always stays valid."), // clients of 0.10 send it
     id: z.string().optional(),
     user: z
       .string()

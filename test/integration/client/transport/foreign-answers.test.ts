@@ -153,15 +153,7 @@ const STORE: Readonly<
   Record<
     Exclude<
       keyof Store,
-      | "opsMax"
-      | "hasFixedToken"
-      | "hasTxnExtras"
-      | "minLeaseTtlSeconds"
-      | "watch"
-      | "revokeWith"
-      | "leaseKeys"
-      | "isReplica"
-      | "localLeaseKeys"
+      "opsMax" | "hasFixedToken" | "isMember" | "minLeaseTtlSeconds" | "watch" | "revokeWith" | "leaseKeys" | "isReplica" | "localLeaseKeys"
     >,
     Call
   >

@@ -16,7 +16,7 @@ import {
 import { prefixOf } from "../../../../recipes/names.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
 import { identifyCaller } from "../../framework/callers.ts";
-import { commandSessions } from "../../idempotency/idempotency-key.ts";
+import { commandSession } from "../../idempotency/idempotency-key.ts";
 import { flagParam, leaseParam } from "../../framework/fields.ts";
 import {
   acquireQuery,
@@ -116,7 +116,7 @@ const force = operation("DELETE", "/v1/locks/{name}", () => ({
     const { context, store } = call;
     const [{ name }, { id }] = [call.params, call.query];
     // The ID is random, so it holds for all credentials of the user.
-    const deriveSession = async () => (await commandSessions(call, { user: (await identifyCaller(call)).user }, `force ${id}`, false)).once;
+    const deriveSession = async () => commandSession(call, { user: (await identifyCaller(call)).user }, `force ${id}`, false);
     // A retry targets the holder that the first delivery found, unless the request's record stops it.
     const start = id && !context.recorder && (await recordStart(store, await deriveSession(), prefixOf("locks", name)));
     const broken = await breakLock(context, name, start ? start.revision : undefined);

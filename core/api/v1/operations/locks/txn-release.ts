@@ -1,6 +1,6 @@
 /** `?release` of a transaction: its `success` branch also releases the lock that guards it. */
 import { EMPTY } from "../../../../bytes/bytes.ts";
-import { errBadField, isQuorateError } from "../../../../errors.ts";
+import { errBadField } from "../../../../errors.ts";
 import { deleteOp, extrasOp, oneKey } from "../../../../recipes/requests.ts";
 import { mayRevoke, releaseOnlyHold } from "../../../../recipes/session/revocation.ts";
 import type { LeaseId, Operation, TxnRequest } from "../../../../store/command.ts";
@@ -16,14 +16,13 @@ const LOCK_KEY = /^\/quorate\/locks\/[^/]+\/([1-7]?[0-9a-f]{1,15})$/;
  * @throws QuorateError badField
  */
 export async function runAndRelease<T extends { readonly succeeded: boolean }>(
-  { context, store, headers, body }: Call<unknown, unknown, ConditionHeaders, TxnRequest>,
+  { context, headers, body }: Call<unknown, unknown, ConditionHeaders, TxnRequest>,
   run: (release: readonly Operation[]) => Promise<T>,
 ): Promise<T & { readonly released: boolean }> {
   const key = conditionsOf({ "quorate-guard": headers["quorate-guard"] }, EMPTY, context.host.clockMs).compares[0]?.key ?? EMPTY;
   const [, hex] = LOCK_KEY.exec(key) ?? [];
   if (hex === undefined) throw errBadField("quorate-guard", "quorate-guard: must be the guard of a lock if release is set");
   const lease = BigInt(`0x${hex}`).toString();
-  const { hasTxnExtras } = store;
   const isLock = (one: string): boolean => one === key;
   const release = (revocation: readonly Operation[]): Promise<T> => run([deleteOp(oneKey(key)), ...revocation]);
   if (usesLease(body.success, lease)) {
@@ -32,14 +31,8 @@ export async function runAndRelease<T extends { readonly succeeded: boolean }>(
   }
   const direct = await releaseOnlyHold(context, lease, isLock, release);
   if (direct !== undefined) return { ...direct.result, released: direct.result.succeeded };
-  const revokes = hasTxnExtras && (await mayRevoke(context, lease, isLock));
+  const revokes = await mayRevoke(context, lease, isLock);
   const done = await release(revokes ? [extrasOp({ revokes: [lease] })] : []);
-  try {
-    // During an upgrade, a transaction cannot revoke a lease.
-    if (done.succeeded && !hasTxnExtras && (await mayRevoke(context, lease))) await store.revoke(lease);
-  } catch (error) {
-    if (!isQuorateError(error)) throw error; // otherwise the lease expires; the commit and the release stand
-  }
   return { ...done, released: done.succeeded };
 }
 

@@ -167,7 +167,6 @@ const put = operation("PUT", PATH, () => ({
     "Setting the same schedule again changes nothing. A pause is kept. Its next time stays as long as `cron`, `every` and `tz` do. The caller must be allowed to put messages to the queue.",
   params,
   body: scheduleIn,
-  needsTxnExtras: ({ target }) => target !== undefined,
   replies: { 200: { description: "The schedule is stored.", schema: z.object({ revision: z.int() }) } },
   handle: async (call) => {
     const { caller, context, services, signal } = call;

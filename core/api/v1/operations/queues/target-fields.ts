@@ -1,6 +1,6 @@
 /** A push target in requests and replies, for all operations that declare one. */
 import * as z from "zod";
-import { errBadField, errUnsupported } from "../../../../errors.ts";
+import { errBadField } from "../../../../errors.ts";
 import type { Author } from "../../../../recipes/push/author.ts";
 import { redacted, withQuery } from "../../../../recipes/push/target-access.ts";
 import { type TargetSettings, checkedSettings } from "../../../../recipes/push/target-settings.ts";
@@ -99,8 +99,6 @@ export async function planTargetOf(call: Call, queue: string, target: TargetIn):
   const timeoutMsMax = services.outbound?.timeoutMsMax ?? Infinity;
   if (settings.timeoutMs > timeoutMsMax)
     throw errBadField("timeout", `timeout: must be at most ${timeoutMsMax / 60_000}m on this platform`);
-  if (context.store.hasTxnExtras !== true)
-    throw errUnsupported("queues cannot have targets until all members of a new cluster have started, or an upgrade is complete");
   const { secret, headers } = target;
   const plan = await planTarget(context, queue, { settings, secret, headers, author: authorOfCall(call) }, { signal });
   if (settings.service !== undefined) member.store.range(accessProbe(keysUnder(servicePrefix(settings.service))));

@@ -50,7 +50,6 @@ const put = operation("PUT", PATH, () => ({
     "Setting the same target again changes nothing. The secret and a pause are kept. If another secret is given, the old one also signs for 24 hours.",
   params,
   body: targetIn,
-  needsTxnExtras: () => true,
   replies: {
     200: { description: "The queue had a target.", schema: declaredOut },
     201: { description: "The target is new.", schema: declaredOut },
