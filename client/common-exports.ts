@@ -28,6 +28,7 @@ export {
   type TxnMessageOptions,
   type TxnPutOptions,
   type TxnQueue,
+  type TxnTopic,
   type TxnStep,
   type TypedKey,
 } from "./keys/txn.ts";

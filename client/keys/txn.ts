@@ -71,6 +71,12 @@ export interface TxnQueue<In> {
   enqueueOperation(value: In, options?: TxnMessageOptions, context?: RecipeContext): Promise<Operation>;
 }
 
+/** A topic, as a transaction sees it. */
+export interface TxnTopic<In> {
+  /** Returns the operation that publishes an event. Only Quorate's own API has it. Call `txn.publish` instead. */
+  publishOperation(value: In): Promise<Operation>;
+}
+
 /** Creates an operation when the transaction is sent, because it needs a codec, which may be asynchronous, or a lease. */
 type Deferred = (context: RecipeContext, options: CallOptions) => Promise<Operation>;
 
@@ -79,7 +85,7 @@ interface Placeholder {
   readonly deferred?: Deferred;
 }
 
-/** Result of one operation of a transaction. That of `enqueue` is an `append` with the `id` of the message. */
+/** Result of one operation of a transaction. That of `publish` is an `append`, and that of `enqueue` one with the `id` of the message. */
 export type TxnStep =
   | { did: "put" }
   | { did: "append"; key: string; id?: string }
@@ -215,7 +221,7 @@ export class Txn extends TxnBranch {
   /** Whether the latest call of its chain has not returned. */
   #isUnfinished = false;
 
-  /** @param host needed for typed keys, `ttl` and `enqueue` */
+  /** @param host needed for typed keys, `ttl`, `enqueue` and `publish` */
   constructor(store: ClientStore, host?: Host) {
     super();
     this.#store = store;
@@ -229,6 +235,16 @@ export class Txn extends TxnBranch {
   enqueue<In>(queue: TxnQueue<In>, value: NoInfer<In>, options?: TxnMessageOptions): this {
     refuseUnknown("txn.enqueue", options, ["delay", "at", "priority", "group"]);
     this.operations.push(placeholder((context) => queue.enqueueOperation(value, options, context)));
+    return this;
+  }
+
+  /**
+   * Publishes an event, in the store and namespace of this transaction. Its number is the `revision` that `commit` returns, so each topic
+   * can get only one. Not available with etcd.
+   */
+  publish<In>(topic: TxnTopic<In>, value: NoInfer<In>): this {
+    refuseOptions("txn.publish", arguments[2]);
+    this.operations.push(placeholder(() => topic.publishOperation(value)));
     return this;
   }
 
@@ -281,9 +297,9 @@ export class Txn extends TxnBranch {
     return this;
   }
 
-  /** The request, for functions that take a transaction. @throws QuorateError `unsupported` with typed values, `ttl` or `enqueue` */
+  /** The request, for functions that take a transaction. @throws QuorateError `unsupported` with typed values, `ttl`, `enqueue` or `publish` */
   request(): TxnRequest {
-    if (this.#isDeferred()) throw errUnsupported("typed values, ttl and enqueue need commit()");
+    if (this.#isDeferred()) throw errUnsupported("typed values, ttl, enqueue and publish need commit()");
     if (this.#filling.size > 0) throw errUnsupported("an async else needs commit()");
     this.#close(); // the caller sends it
     return { compare: this.#compare, success: this.operations, failure: this.#otherwise.operations };

@@ -2,7 +2,8 @@
  * A topic with typed events. All subscribers get the events in the same order, from any event on or from where a named consumer has
  * stopped. Delivery is at least once; it is exactly once if you store the event's number in the same transaction as its effect.
  */
-import { errBadField } from "../../core/errors.ts";
+import { utf8Encode } from "../../core/bytes/utf8.ts";
+import { errBadField, errUnsupported } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import {
   type PublishOptions,
@@ -18,6 +19,9 @@ import {
 } from "../../core/recipes/queues/topic.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { firstResponse } from "../../core/recipes/unlimited-wait.ts";
+import type { Operation } from "../../core/store/command.ts";
+import type { TxnTopic } from "../keys/txn.ts";
+import { operationStore } from "../operations/operation.ts";
 import { deleteTopic } from "../operations/deletion.ts";
 import { publish, readEvents } from "./topic-operations.ts";
 import { TopicAcks } from "./topic-acks.ts";
@@ -65,7 +69,7 @@ export interface TopicPage<T> {
 }
 
 /** A topic whose events have type `T`. */
-export class Topic<T, In = T> {
+export class Topic<T, In = T> implements TxnTopic<In> {
   readonly #context: RecipeContext;
   readonly #name: string;
   readonly #codec: Codec<T, In>;
@@ -85,6 +89,13 @@ export class Topic<T, In = T> {
    */
   async publish(value: In, options?: PublishOptions): Promise<number> {
     return publish(this.#context, this.#name, await this.#codec.encode(value), options);
+  }
+
+  /** Returns the operation that publishes an event. Call `txn.publish` instead. @throws QuorateError `unsupported` with etcd */
+  async publishOperation(value: In): Promise<Operation> {
+    if (operationStore(this.#context) === undefined) throw errUnsupported("publish in a transaction needs the v1 API of Quorate");
+    const operation = { op: "publish", topic: utf8Encode(this.#name), value: await this.#codec.encode(value) };
+    return operation as unknown as Operation; // the v1 wire passes it on
   }
 
   /** Sets the retention of the events that are published from now on. An omitted field keeps its value. */

@@ -3,13 +3,13 @@
  * was published. A cursor is such a number: everything up to it has been processed. Delivery is at least once; it is exactly once if the
  * cursor is saved in the same transaction as the effect.
  *
- *     /quorate/topics/<name>/e/<rev20>        events
+ *     /quorate/topics/<name>/e/<rev20>        events; with an ordinal, such as .0001, after another append of the same transaction
  *     /quorate/topics/<name>/c/<consumer>     cursors: in decimal, followed by a space, optional notes and a random ID of the writer
  *     /quorate/topics/<name>/retention        how long and how many events are kept
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
-import { type QuorateError, errBadField, errConflict, isReason } from "../../errors.ts";
-import type { KeyValue, Operation, RangeResult, TxnResult } from "../../store/command.ts";
+import { type QuorateError, errBadField, errConflict, isQuorateError, isReason } from "../../errors.ts";
+import type { Compare, KeyValue, LeaseId, Operation, RangeResult, TxnResult } from "../../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { changeSetting } from "../declare.ts";
 import { deduplicate } from "../dedup.ts";
@@ -69,32 +69,65 @@ export async function publish(context: RecipeContext, name: string, value: Bytes
   const { idempotencyKey, signal } = options;
   return deduplicate(context, { kind: KIND, name, key: idempotencyKey, request: [value], signal }, async (parts) => {
     for (;;) {
-      const { modRevision, retention } =
-        lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, { signal }));
-      const compare = [modifiedAt(retentionKey(name), modRevision), ...parts.compare];
-      const trim = retention.maxCount === null ? [] : await planTrim(context, name, retention.maxCount, { signal });
+      const event = await planEvent(context, name, value, { signal });
+      const compare = [event.compare, ...parts.compare];
+      const trim = event.maxCount === null ? [] : await planTrim(context, name, event.maxCount - 1, { signal });
       const write = async (lease: string) => {
-        const writes = [...trim, appendOp(eventsOf(name), ascii(""), value, lease), ...parts.record()];
+        const writes = [...trim, event.append(lease), ...parts.record()];
         const attempt = () => context.store.txn(txnOf(compare, writes, parts.reads), { signal });
         // Without a dedup record, retrying after an unknown outcome is unsafe.
         return idempotencyKey === undefined ? attempt() : withRetries(context, attempt, { signal });
       };
-      const result = await withSharedLease(context, leasesFor(retention), write, { signal });
-      if (result.succeeded) {
-        remember(lastSeen, context.host, eventsOf(name), { retention, modRevision });
-        return result.revision;
-      }
+      const result = await withSharedLease(context, event.leases, write, { signal });
+      if (result.succeeded) return result.revision;
       const recorded = parts.recorded(foundAt(result, 0));
       if (recorded !== undefined) return recorded.revision;
-      lastSeen.get(context.host)?.delete(eventsOf(name)); // the retention has been changed
+      forgetRetention(context, name);
     }
   });
 }
 
-/** Returns the deletion that makes space for one more event. It needs no comparison: concurrent publishers only add newer events. */
-async function planTrim(context: RecipeContext, name: string, maxCount: number, options: CallOptions): Promise<Operation[]> {
+/** The parts of a transaction that publishes an event. */
+export interface EventPlan {
+  /** Requires the retention that the other parts follow. If it fails, call `forgetRetention` and plan again. */
+  readonly compare: Compare;
+  readonly maxCount: number | null;
+  readonly leases: SharedLease;
+  /** @param lease the current one of `leases` */
+  append(lease: LeaseId): Operation;
+}
+
+/** Plans the publication of an event. A transaction can have one for each topic, because its revision is the number of the event. */
+export async function planEvent(context: RecipeContext, name: string, value: Bytes, options: CallOptions): Promise<EventPlan> {
+  const { modRevision, retention } = lastSeen.get(context.host)?.get(eventsOf(name)) ?? (await readRetention(context, name, options));
+  remember(lastSeen, context.host, eventsOf(name), { retention, modRevision });
+  return {
+    compare: modifiedAt(retentionKey(name), modRevision),
+    maxCount: retention.maxCount,
+    leases: leasesFor(retention),
+    append: (lease) => appendOp(eventsOf(name), ascii(""), value, lease),
+  };
+}
+
+/** To be called if the retention may have changed. */
+export function forgetRetention({ host }: RecipeContext, name: string): void {
+  lastSeen.get(host)?.delete(eventsOf(name));
+}
+
+/** Deletes the oldest events beyond a number, after an event is committed. No error may fail its request: the next publication catches up. */
+export async function trimEvents(context: RecipeContext, name: string, keep: number): Promise<void> {
+  try {
+    const trim = await planTrim(context, name, keep, {});
+    if (trim.length > 0) await context.store.txn(txnOf([], trim));
+  } catch (error) {
+    if (!isQuorateError(error)) throw error;
+  }
+}
+
+/** Returns the deletion that leaves a number of events. It needs no comparison: concurrent publishers only add newer events. */
+async function planTrim(context: RecipeContext, name: string, keep: number, options: CallOptions): Promise<Operation[]> {
   const { kvs, count } = await readKeys(context, readOf(keysUnder(eventsOf(name)), { keysOnly: true, limit: TRIM_MAX }), options);
-  const surplus = Math.min(count + 1 - maxCount, kvs.length);
+  const surplus = Math.min(count - keep, kvs.length);
   if (surplus <= 0) return [];
   return [deleteOp({ key: kvs[0]!.key, end: `${kvs[surplus - 1]!.key}\0` as Bytes })];
 }
@@ -143,7 +176,7 @@ export async function setRetention(
     throw errBadField("maxAge", "maxAge: must be from 1m to 366d");
   if (maxCount !== undefined && maxCount !== null && !(Number.isSafeInteger(maxCount) && maxCount >= 1))
     throw errBadField("maxCount", "maxCount: must be a whole number above 0");
-  lastSeen.get(context.host)?.delete(eventsOf(name));
+  forgetRetention(context, name);
   // Declaring it again must not look like a change to readers: see `mayHaveGap`.
   const { fields, revision } = await changeSetting<Retention>(context, retentionKey(name), (stored) => ({
     maxAgeMs: Math.round(maxAgeMs ?? stored.maxAgeMs ?? AGE_DEFAULT_MS),
@@ -209,7 +242,7 @@ export async function readRetainedEvents(
 
 /** The reads that `mayHaveGap` needs: the event at the cursor, the retention, and the oldest event up to the cursor. */
 export function gapReads(name: string, after: number): Operation[] {
-  const ranges = [oneKey(keyOf(name, `e/${rev20(after)}`)), oneKey(retentionKey(name)), eventsUpTo(name, after)];
+  const ranges = [keysUnder(keyOf(name, `e/${rev20(after)}`)), oneKey(retentionKey(name)), eventsUpTo(name, after)];
   return ranges.map((range) => rangeOp(range, { keysOnly: true, limit: 1, skipCount: true }));
 }
 

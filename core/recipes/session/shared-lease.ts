@@ -74,17 +74,27 @@ export async function withSharedLease<T>(
   use: (lease: LeaseId) => Promise<T>,
   options: CallOptions = {},
 ): Promise<T> {
-  const lease = await leaseOf(context, shared, options);
+  const lease = await sharedLeaseId(context, shared, options);
   try {
     return await use(lease);
   } catch (error) {
     if (!isReason(error, "leaseNotFound")) throw error;
-    granted.get(context.host)?.delete(shared.family);
-    return use(await leaseOf(context, shared, options));
+    forgetSharedLease(context, shared);
+    return use(await sharedLeaseId(context, shared, options));
   }
 }
 
-async function leaseOf(context: RecipeContext, { family, sliceMs, keepMs }: SharedLease, { signal }: CallOptions): Promise<LeaseId> {
+/** To be called if a lease from `sharedLeaseId` does not exist, so that it is granted again. */
+export function forgetSharedLease({ host }: RecipeContext, { family }: SharedLease): void {
+  granted.get(host)?.delete(family);
+}
+
+/** Returns the lease of the current slice, and grants it unless it is known to exist. */
+export async function sharedLeaseId(
+  context: RecipeContext,
+  { family, sliceMs, keepMs }: SharedLease,
+  { signal }: CallOptions,
+): Promise<LeaseId> {
   const { store, host } = context;
   const slice = Math.floor(timestampMs(host) / sliceMs);
   const id = (SHARED_LEASES_FROM | ((BigInt(family) | WITH_MARGIN) << 32n) | BigInt.asUintN(32, BigInt(slice))).toString();

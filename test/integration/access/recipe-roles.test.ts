@@ -243,6 +243,7 @@ describe("a refusal names the missing grant", () => {
     ["DELETE /v1/queues/named", "queues:named:manage"],
     ["POST /v1/locks/a%2Fb*", "locks:a%2Fb%2A:acquire"],
     ["POST /v1/topics/named", "topics:named:publish", "event"],
+    ["POST /v1/txn", "topics:named:publish", { success: [{ op: "publish", topic: "named", value: "x" }] }],
     ["PUT /v1/config/named/a", "config:named:publish", "1"],
     ["PUT /v1/registrations/71", "services:named:register", { ...entry, kind: "services" }],
     ["PUT /v1/registrations/72", "groups:named:join", { ...entry, kind: "groups" }],

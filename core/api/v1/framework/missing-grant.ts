@@ -20,7 +20,7 @@ import { changesOf } from "../../../access/scoped-changes.ts";
 import { type ConditionHeaders, conditionsOf } from "./conditions.ts";
 import { GUARD } from "./guarded-store.ts";
 import type { Call, Operation } from "./operation.ts";
-import { type Keys, messageOf, rangeIn } from "./wire.ts";
+import { type Keys, eventOf, isAddition, messageOf, rangeIn } from "./wire.ts";
 import { timestampMs } from "../../../recipes/timestamps.ts";
 
 type RefusedCall = Pick<Call, "caller" | "services" | "params" | "query" | "headers" | "body" | "request">;
@@ -177,7 +177,8 @@ function verbRequirements(kind: string, name: string, verb: string): Requirement
 function txnRequirements(txn: TxnRequest): Requirement[] {
   const queues = new Set(txn.success.flatMap((one) => messageOf(one)?.queue ?? []));
   const found = [...queues].flatMap((queue) => verbRequirements("queues", queue, "put"));
-  touchTxn({ ...txn, success: txn.success.filter((one) => !messageOf(one)) }, (need, range, by, compare) => {
+  for (const { topic } of txn.success.flatMap((one) => eventOf(one) ?? [])) found.push(...verbRequirements("topics", topic, "publish"));
+  touchTxn({ ...txn, success: txn.success.filter((one) => !isAddition(one)) }, (need, range, by, compare) => {
     if (range.key.startsWith("/quorate/dedup/")) return; // allowed by the grant of the recipe
     for (const one of need === "read" ? [need] : changesOf(by, compare)) found.push([one, range]);
   });

@@ -1,22 +1,24 @@
 /**
  * Runs a transaction of the v1 API as one transaction of the store. It adds what the store does not know: the conditions of the headers,
- * leases for `ttl`, and the maximum length and condition of the queues that get messages.
+ * leases for `ttl`, the maximum length and condition of the queues that get messages, and the retention of the topics that get events.
  *
- *     if (headers) { if (compare) { if (queues are as counted) success } else failure }
+ *     if (headers) { if (compare) { if (queues and topics are as planned) success } else failure }
  *
  * Levels that a request does not need are left out.
  */
-import { errQueueFull } from "../../../errors.ts";
-import type { AsOf } from "../../../recipes/client-port.ts";
+import { errQueueFull, isReason } from "../../../errors.ts";
+import type { AsOf, RecipeContext } from "../../../recipes/client-port.ts";
 import { type QueueCapacity, forgetBound, queueCapacity, whenAdding } from "../../../recipes/queues/queue-bound.ts";
 import { afterEnqueue, isOrderedByClock, prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
 import { conditionKey } from "../../../recipes/queues/queue-keys.ts";
+import { type EventPlan, forgetRetention, planEvent, trimEvents } from "../../../recipes/queues/topic.ts";
+import { forgetSharedLease, sharedLeaseId } from "../../../recipes/session/shared-lease.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { Compare, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
 import type { Conditions } from "./conditions.ts";
 import type { Call } from "./operation.ts";
 import { hasTtl, withLeases } from "./txn-leases.ts";
-import { messageOf } from "./wire.ts";
+import { eventOf, isAddition, messageOf } from "./wire.ts";
 import { aheadMs } from "../../../recipes/timestamps.ts";
 
 type TxnCall = Pick<Call, "store" | "context" | "services" | "signal">;
@@ -32,7 +34,7 @@ export interface RunOptions {
 
 /** Whether `runTxn` makes other requests to the store before it proposes the transaction. */
 export function needsPreparation({ store }: TxnCall, request: TxnRequest): boolean {
-  return request.success.some(messageOf) || (!store.hasTxnExtras && hasTtl(request));
+  return request.success.some(isAddition) || (!store.hasTxnExtras && hasTtl(request));
 }
 
 /**
@@ -43,7 +45,7 @@ export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions):
   // A message is only acknowledged together with `success`, because `failure` means that its effect did not happen.
   const beside = options.conditions?.beside ?? [];
   const whole = beside.length === 0 ? request : { ...request, success: [...request.success, ...beside] };
-  return request.success.some(messageOf) ? runWithMessages(call, whole, options) : submit(call, whole, options);
+  return request.success.some(isAddition) ? runWithMessages(call, whole, options) : submit(call, whole, options);
 }
 
 /** The conditions are a level of their own, so that a failed guard is an error and does not run `failure`. */
@@ -76,13 +78,13 @@ async function runWithMessages(call: TxnCall, request: TxnRequest, options: RunO
   const holding = (at: number): Promise<TxnResult & AsOf> =>
     at === queues.length ? runWithin(call, request, counts, options) : whenAdding(context, queues[at]!, () => holding(at + 1), { signal });
   const result = await holding(0);
-  if (result.succeeded) for (const queue of queues) if (hasCondition(call, queue)) await afterEnqueue(context, queue);
+  if (result.succeeded) for (const queue of queues) if (hasCondition(call, queue)) await afterEnqueue(recipeContext(call), queue);
   return result;
 }
 
 /**
- * Repeats the transaction until no queue has changed since it was counted. Each attempt has a session of its own, so a repeated request
- * passes through the same attempts, and gets the result of the last one.
+ * Repeats the transaction until no queue or topic has changed since it was planned. Each attempt has a session of its own, so a repeated
+ * request passes through the same attempts, and gets the result of the last one.
  * @param counts number of new messages, by queue
  */
 async function runWithin(
@@ -92,6 +94,7 @@ async function runWithin(
   { session: first, conditions }: RunOptions,
 ): Promise<TxnResult & AsOf> {
   const { context, store, services, signal } = call;
+  let mayRegrant = true;
   for (let attempt = 0; ; attempt++) {
     const session = first && attempt > 0 ? { ...first, client: `${first.client}+${attempt}` } : first;
     const rooms: QueueCapacity[] = [];
@@ -107,26 +110,45 @@ async function runWithin(
       const isRepeat = session !== undefined && services.member.store.recorded?.(session) !== undefined;
       if (succeeded && !isRepeat) throw errQueueFull({ free: full.free, maxLength: full.maxLength, retryAfterMs: 1_000 });
     }
+    const events: (EventPlan & { readonly topic: string })[] = [];
+    const writes: Operation[] = [];
     const [nowMs, ahead] = [context.host.clockMs(), aheadMs(context.host)];
-    const writes = [...request.success.map((one) => asWrite(one, nowMs, ahead)), ...rooms.flatMap(({ count }) => count)];
-    const adding = txnOf(full === undefined ? rooms.flatMap(({ compare }) => compare) : [never(full)], writes);
-    const result = await submit(call, { ...request, success: [{ op: "txn", ...adding }] }, { session, conditions });
-    if (!result.succeeded) return result;
-    const added = result.responses[0] as TxnResult;
-    if (added.succeeded) return { ...added, revision: result.revision };
+    for (const one of request.success) {
+      const [message, event] = [messageOf(one), eventOf(one)];
+      if (event === undefined) writes.push(message === undefined ? one : prepareEnqueue(message, nowMs, ahead));
+      else {
+        const plan = await planEvent(context, event.topic, event.value, { signal });
+        events.push({ ...plan, topic: event.topic });
+        writes.push(plan.append(await sharedLeaseId(context, plan.leases, { signal })));
+      }
+    }
+    writes.push(...rooms.flatMap(({ count }) => count));
+    const adding = txnOf(full === undefined ? [...rooms, ...events].flatMap(({ compare }) => compare) : [never(full)], writes);
+    try {
+      const result = await submit(call, { ...request, success: [{ op: "txn", ...adding }] }, { session, conditions });
+      if (!result.succeeded) return result;
+      const added = result.responses[0] as TxnResult;
+      if (added.succeeded) {
+        for (const { topic, maxCount } of events) if (maxCount !== null) await trimEvents(recipeContext(call), topic, maxCount);
+        return { ...added, revision: result.revision };
+      }
+    } catch (error) {
+      // A client may have revoked the lease of an event. If the error recurs, it is about a lease of the request.
+      if (!isReason(error, "leaseNotFound") || events.length === 0 || !mayRegrant) throw error;
+      mayRegrant = false;
+      for (const { leases } of events) forgetSharedLease(context, leases);
+    }
     for (const queue of counts.keys()) forgetBound(context, queue);
+    for (const { topic } of events) forgetRetention(context, topic);
   }
 }
+
+/** For the steps that follow the transaction. They make writes that the caller's own transaction may not have. */
+const recipeContext = ({ context, store }: TxnCall): RecipeContext => ({ ...context, store: store.forRecipe() });
 
 /** A comparison that always fails, on a key that the caller may read. No key has a version below 0. */
 function never({ compare }: QueueCapacity): Compare {
   return { ...compare[0]!, target: "version", operator: "less", value: 0 };
-}
-
-/** Turns an `enqueue` into the write that adds its message. */
-function asWrite(operation: Operation, nowMs: number, ahead: number): Operation {
-  const message = messageOf(operation);
-  return message === undefined ? operation : prepareEnqueue(message, nowMs, ahead);
 }
 
 /** Reads locally, which saves a read barrier for queues without a condition. */

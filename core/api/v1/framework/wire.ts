@@ -259,6 +259,27 @@ const enqueueIn = z
 /** The message of a parsed operation, if it is an `enqueue`. */
 export const messageOf = (operation: StoreOperation): NewMessage | undefined => (operation as { message?: NewMessage }).message;
 
+/** What a `publish` adds to a topic. */
+export interface NewEvent {
+  readonly topic: string;
+  readonly value: Bytes;
+}
+
+/** Parsed as an append without a key, because its lease depends on the topic's retention: see txn-run.ts. */
+const publishIn = z
+  .strictObject({ op: z.literal("publish"), topic: nameParam.describe("Name of the topic."), value: valueField })
+  .meta({ id: "PublishOperation" })
+  .transform(({ topic, value }): StoreOperation & { readonly event: NewEvent } => ({
+    ...appendOp(EMPTY, EMPTY, value),
+    event: { topic, value },
+  }));
+
+/** The event of a parsed operation, if it is a `publish`. */
+export const eventOf = (operation: StoreOperation): NewEvent | undefined => (operation as { event?: NewEvent }).event;
+
+/** Whether a parsed operation is an `enqueue` or a `publish`. */
+export const isAddition = (operation: StoreOperation): boolean => (messageOf(operation) ?? eventOf(operation)) !== undefined;
+
 const appendIn = z
   .strictObject({
     op: z.literal("append"),
@@ -291,6 +312,7 @@ export type OperationIn =
   | z.input<typeof appendIn>
   | z.input<typeof deleteIn>
   | z.input<typeof enqueueIn>
+  | z.input<typeof publishIn>
   | ({ readonly op: "txn" } & TxnIn);
 
 /** Returns new schemas each time. If both levels shared them, the OpenAPI document would get an unnamed recursive component. */
@@ -309,7 +331,7 @@ const nestedIn = z
 
 /** One operation of a transaction. */
 export const operationIn: z.ZodType<StoreOperation, OperationIn> = z
-  .discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, enqueueIn, nestedIn])
+  .discriminatedUnion("op", [getIn, putIn, appendIn, deleteIn, enqueueIn, publishIn, nestedIn])
   .meta({ id: "Operation" });
 
 /** Maximum nesting of transactions, as in the v3 API. The log format allows a few more levels, for conditions from headers. */
@@ -323,18 +345,23 @@ const nesting = z.refine<TxnRequest>(
   `must not nest transactions deeper than ${TXN_NESTING_MAX}`,
 );
 
-const addsMessage = (one: StoreOperation): boolean =>
-  one.op === "txn" ? one.success.some(addsMessage) || one.failure.some(addsMessage) : messageOf(one) !== undefined;
+const hasAddition = (one: StoreOperation): boolean =>
+  one.op === "txn" ? one.success.some(hasAddition) || one.failure.some(hasAddition) : isAddition(one);
 
-/** Whether a queue has room is decided before the transaction runs, so the number of its messages must not depend on a branch. */
+/** Whether a queue has room, and how long a topic keeps an event, is decided before the transaction runs, and must not depend on a branch. */
 const placing = z.refine<TxnRequest>(
-  ({ success, failure }) => !failure.some(addsMessage) && !success.some((one) => one.op === "txn" && addsMessage(one)),
-  "must have `enqueue` only in `success`, and not in a nested transaction",
+  ({ success, failure }) => !failure.some(hasAddition) && !success.some((one) => one.op === "txn" && hasAddition(one)),
+  "must have `enqueue` and `publish` only in `success`, and not in a nested transaction",
 );
 
-export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape()).check(nesting, placing);
+const distinctTopics = z.refine<TxnRequest>(({ success }) => {
+  const topics = success.flatMap((one) => eventOf(one)?.topic ?? []);
+  return topics.length < 2 || new Set(topics).size === topics.length;
+}, "must publish at most one event to each topic, because the revision of the transaction is the number of the event");
+
+export const txnIn: z.ZodType<TxnRequest, TxnIn> = z.strictObject(txnShape()).check(nesting, placing, distinctTopics);
 /** What `txnIn` checks after the operations. */
-export const TXN_NESTING = z.custom<TxnRequest>().check(nesting, placing);
+export const TXN_NESTING = z.custom<TxnRequest>().check(nesting, placing, distinctTopics);
 
 const simpleResults = [
   z.object({ op: z.literal("get"), kvs: z.array(keyValueOut), count: z.int(), more: z.boolean() }).meta({ id: "GetResult" }),

@@ -41,7 +41,7 @@ const txn = operation("POST", "/v1/txn", () => ({
   summary:
     "Runs all operations of `success` if every comparison is true, and all of `failure` otherwise. All of them take effect at one revision, or none does.",
   description:
-    'A comparison has the form `{key, target, is, than}`, such as `{"key": "a", "target": "modRevision", "than": 17}`. By default, `target` is `exists`, `is` is `equal`, and `than` is true. Operations are `get`, `put`, `append`, `delete`, `enqueue` and `txn`, and each sees the effect of those before it. `enqueue` is only allowed directly in `success`; if its queue is full, nothing happens (429, queue_full).',
+    'A comparison has the form `{key, target, is, than}`, such as `{"key": "a", "target": "modRevision", "than": 17}`. By default, `target` is `exists`, `is` is `equal`, and `than` is true. Operations are `get`, `put`, `append`, `delete`, `enqueue`, `publish` and `txn`, and each sees the effect of those before it. `enqueue` and `publish` are only allowed directly in `success`. If a queue is full, nothing happens (429, queue_full). Each topic can get one event, whose number is the revision of the transaction.',
   query: z.object({
     serializable: flagParam.describe("For transactions that only read. This member responds from local data, which can be slightly stale."),
     release: flagParam.describe("Release the lock of `Quorate-Guard` together with `success`. If a comparison fails, the lock stays held."),

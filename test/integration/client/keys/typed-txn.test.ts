@@ -161,11 +161,50 @@ describe("enqueue in a transaction", () => {
     }));
 });
 
+describe("a transaction that publishes", () => {
+  const published = async (q: FullClient, name: string, after = 0) =>
+    (await q.topic(name).read({ after })).events.map(({ revision, value }) => [revision, value]);
+
+  test("adds its events at its revision, once, and only while it holds its lock", () =>
+    V1Cluster.run(async (cluster) => {
+      const q = cluster.client();
+      const [a, b] = [q.topic("ä/1"), q.topic("b", user)];
+      const hold = await q.lock("leader");
+      const commit = () =>
+        hold.txn().enqueue(q.queue("jobs"), "").publish(a, "built").publish(b, { name: "Ada" }).commit({ idempotencyKey: "once" });
+      const { revision } = await commit();
+      expect((await commit()).revision).toBe(revision);
+      const late = hold.txn().publish(a, "late");
+      await hold.release();
+      await expect(late.commit()).rejects.toMatchObject({ reason: "staleHolder" });
+      expect([await published(q, "ä/1"), await published(q, "b")]).toEqual([[[revision, "built"]], [[revision, '{"name":"Ada"}']]]);
+      expect(await published(q, "b", revision)).toEqual([]);
+    }));
+
+  test("follows a retention that was changed elsewhere, and grants a revoked lease again", () =>
+    V1Cluster.run(async (cluster) => {
+      const q = cluster.client();
+      const publish = (value: string) => q.txn().put("k", value).publish(q.topic("a"), value).commit({ idempotencyKey: value });
+      await publish("1");
+      await cluster.request("DELETE", `/v1/leases/${leases(cluster)[0]}`)(1);
+      expect(await published(q, "a")).toEqual([]);
+      await publish("2");
+      await cluster.request("PUT", "/v1/topics/a/retention", { maxCount: 1 })(1);
+      const { revision, steps } = await publish("3");
+      expect([await published(q, "a"), steps.map(({ did }) => did)]).toEqual([[[revision, "3"]], ["put", "append"]]);
+      const unknownLease = q.txn().put("k", "", { lease: "7" }).publish(q.topic("a"), "4");
+      await expect(unknownLease.commit()).rejects.toMatchObject({ reason: "leaseNotFound" });
+    }));
+});
+
 const message = { op: "enqueue", queue: "jobs", value: "" };
+const event = { op: "publish", topic: "news", value: "" };
 
 test.each([
   [{ failure: [message] }, "only in `success`"],
   [{ success: [{ op: "txn", success: [message] }] }, "only in `success`"],
+  [{ failure: [event] }, "only in `success`"],
+  [{ success: [event, event] }, "at most one event to each topic"],
   [{ success: [{ ...message, delay: "400d" }] }, "at most 366d"],
   [{ success: [{ ...message, queue: "q".repeat(257) }] }, "256"],
   [{ success: [{ op: "put", key: "a", value: "", ttl: "5s", lease: "7" }] }, "must not be combined"],
