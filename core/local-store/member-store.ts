@@ -139,8 +139,6 @@ export class MemberStore implements Store {
     return this.#options.maxTxnOps;
   }
 
-  readonly hasTxnExtras = true;
-
   get isMember(): boolean {
     return true;
   }

@@ -18,7 +18,7 @@ export function hasTtl({ success, failure }: TxnRequest): boolean {
 export function withLeases(
   { store, context }: { readonly store: MemberStore; readonly context: RecipeContext },
   request: TxnRequest,
-): { request: TxnRequest; grantFirst: LeaseGrant[] } {
+): TxnRequest {
   const branchOf = (operations: readonly Operation[], grants: LeaseGrant[]): Operation[] =>
     operations.map((one) => {
       if (one.op === "txn") return hasTtl(one) ? { op: "txn", ...rewrite(one) } : one;
@@ -35,5 +35,5 @@ export function withLeases(
     if (onFailure.length > 0) failure.push(extrasOp({ grants: onFailure }));
     return { compare: txn.compare, success, failure, ...(onSuccess.length > 0 && { extras: { grants: onSuccess } }) };
   };
-  return { request: rewrite(request), grantFirst: [] };
+  return rewrite(request);
 }

@@ -33,8 +33,8 @@ export interface RunOptions {
 }
 
 /** Whether `runTxn` makes other requests to the store before it proposes the transaction. */
-export function needsPreparation({ store }: TxnCall, request: TxnRequest): boolean {
-  return request.success.some(isAddition) || (!store.hasTxnExtras && hasTtl(request));
+export function needsPreparation(request: TxnRequest): boolean {
+  return request.success.some(isAddition);
 }
 
 /**
@@ -56,8 +56,7 @@ async function submit(
 ): Promise<TxnResult & AsOf> {
   const { store } = call;
   const signal = ignoresHangUp ? undefined : call.signal;
-  const { request, grantFirst } = hasTtl(given) ? withLeases(call, given) : { request: given, grantFirst: [] };
-  for (const { id, ttlSeconds } of grantFirst) await store.grant(id, ttlSeconds, { signal });
+  const request = hasTtl(given) ? withLeases(call, given) : given;
   const options = { signal, serializable, session, leavesLazy: true };
   if (conditions === undefined) return store.txn(request, options);
   const around = txnOf(conditions.compares, [{ op: "txn", ...request }], conditions.failureReads);

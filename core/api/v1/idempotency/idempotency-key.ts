@@ -79,8 +79,6 @@ export async function commandSession(call: Fingerprinted, caller: Caller, key: s
   return isOfUser ? ofUser : { ...ofUser, client: await nameSession(senderOf(caller)) };
 }
 
-export const withEitherFingerprint = <T>(_s: unknown, one: CommandSession, _o: unknown, run: (one: CommandSession) => T): T => run(one);
-
 /** Whether this very request was executed in the session. */
 function isRecorded(store: StoreView, session: CommandSession): boolean {
   try {

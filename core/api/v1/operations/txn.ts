@@ -18,7 +18,6 @@ import { BATCH_MAX, batchInSteps, txnInSteps } from "../framework/long-txns.ts";
 import { withMissingGrant } from "../framework/missing-grant.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { parsePlainTxn } from "../framework/plain-txn.ts";
-import { withEitherFingerprint } from "../idempotency/idempotency-key.ts";
 import { problemOf, problemSchema } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import { type RunOptions, needsPreparation, runTxn } from "../framework/txn-run.ts";
@@ -97,11 +96,7 @@ const batch = operation("POST", "/v1/batch", () => ({
     const lists: KeyList[] = [];
     // Each transaction has its own session, so a repeated request only runs those that have not run yet.
     const runAt = (at: number, one: TxnRequest): Promise<object> =>
-      once === undefined
-        ? run(call, one, {}, lists)
-        : withEitherFingerprint(call.services.member.store, { ...once, client: `${once.client}.${at}` }, call.otherFingerprint, (session) =>
-            run(call, one, { session }, lists),
-          );
+      run(call, one, { session: once && { ...once, client: `${once.client}.${at}` } }, lists);
     const operations = body.txns.reduce((sum, one) => sum + operationsIn(one), 0);
     const groups = Math.ceil(Math.max(call.request.body.length / GROUP_BYTES, operations / GROUP_OPERATIONS));
     const perGroup = Math.ceil(body.txns.length / groups);
@@ -112,7 +107,7 @@ const batch = operation("POST", "/v1/batch", () => ({
       result.catch(() => {}); // awaited below
       results.push(result);
       // A transaction that may be queued would be overtaken by the next one.
-      if (at < body.txns.length - 1 && (needsPreparation(call, one) || mayWait(call.member, one))) await result;
+      if (at < body.txns.length - 1 && (needsPreparation(one) || mayWait(call.member, one))) await result;
     }
     return replyWith(call, { results: new InParts(await Promise.all(results)) }, lists);
   },
