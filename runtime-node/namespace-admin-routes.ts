@@ -1,4 +1,5 @@
 /** `/admin/namespaces` on Node, for the administrators of the default store. */
+import { isAppNamespace } from "../core/access/app-namespace.ts";
 import {
   type DeletedNamespace,
   type ListedNamespace,
@@ -136,5 +137,6 @@ function checkName(name: string, rules: NamespaceRules): void {
 function statusOf(keyspace: Keyspace): NamespaceStatus {
   const { name, store, quotaBytes, isDefault } = keyspace;
   const { appliedIndex, diskBytes, problems } = keyspace.status();
-  return namespaceStatus(store, { name, quotaBytes, appliedIndex, problems, diskBytes: isDefault ? diskBytes : null });
+  const ownLogins = store.auth.enabled && !isAppNamespace(store.auth);
+  return namespaceStatus(store, { name, ownLogins, quotaBytes, appliedIndex, problems, diskBytes: isDefault ? diskBytes : null });
 }

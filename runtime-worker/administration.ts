@@ -109,7 +109,16 @@ export async function administer(change: NamespaceChange | null, administered: A
   const { store, quotaBytes } = member.replica.defaultKeyspace;
   if (change === null) {
     const { appliedIndex, problems } = member.replica.status();
-    return Response.json(namespaceStatus(store, { name, quotaBytes, appliedIndex, problems, diskBytes: storage.sql.databaseSize }));
+    return Response.json(
+      namespaceStatus(store, {
+        name,
+        ownLogins: store.auth.enabled,
+        quotaBytes,
+        appliedIndex,
+        problems,
+        diskBytes: storage.sql.databaseSize,
+      }),
+    );
   }
   const [{ revision }, existed] = [store, member.exists];
   const operation = auditedChange(change, existed);

@@ -12,6 +12,7 @@ import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
 import { type AuthView, ROOT } from "../store/auth/auth-store.ts";
 import { type CommandBody, type LeaseId, NO_LEASE, type TxnRequest } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
+import { checkOwnerRole } from "./app-logins.ts";
 import { checkOf, userAccess } from "./lease-access.ts";
 
 /** Requires an existing user, unless authentication is off. @throws QuorateError userEmpty, permissionDenied */
@@ -21,12 +22,13 @@ export function checkUser(auth: AuthView, user: string): void {
   if (auth.user(user) === undefined) throw errPermissionDenied();
 }
 
-/** @throws QuorateError userEmpty, permissionDenied */
+/** @throws QuorateError userEmpty, permissionDenied, conflict */
 export function checkProposal(store: StoreView, user: string, body: CommandBody): void {
   const { auth } = store;
   if (!auth.enabled) return;
   checkUser(auth, user);
   if (body.kind === "compact" || body.kind === "alarm") auth.checkAdmin(user);
+  else if (body.kind === "auth" && isAdministrator(auth, user)) checkOwnerRole(auth, body.change);
   else for (const lease of leasesUsed(body)) checkLease(store, user, lease);
 }
 

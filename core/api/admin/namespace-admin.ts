@@ -37,8 +37,10 @@ export interface NamespaceStatus {
   /** The quota that applies, whether it is set for this namespace or not. */
   readonly quotaBytes: number;
   readonly limits: NamespaceLimits;
-  /** Whether the namespace authenticates its own users. */
+  /** Whether the namespace checks the permissions of its own users. */
   readonly authEnabled: boolean;
+  /** Whether those users can sign in with their passwords. On members, an app leaves its logins to the default store. */
+  readonly ownLogins: boolean;
   readonly appliedIndex: number;
   readonly alarms: readonly Alarm[];
   readonly problems: readonly string[];
@@ -69,7 +71,7 @@ export interface DeletedNamespace {
 /** Describes a namespace. @param host what the store itself does not know */
 export function namespaceStatus(
   store: StateMachine,
-  { name, ...host }: Pick<NamespaceStatus, "name" | "diskBytes" | "quotaBytes" | "appliedIndex" | "problems">,
+  { name, ...host }: Pick<NamespaceStatus, "name" | "ownLogins" | "diskBytes" | "quotaBytes" | "appliedIndex" | "problems">,
 ): NamespaceStatus {
   return {
     name,

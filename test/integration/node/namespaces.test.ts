@@ -7,6 +7,8 @@ import { Readable } from "node:stream";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { connect } from "../../../client/tiny.ts";
+import { APP_OWNER_ROLE } from "../../../core/access/app-namespace.ts";
+import type { NamespaceStatus } from "../../../core/api/admin/namespace-admin.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { oneKey, readOf } from "../../../core/recipes/requests.ts";
 import { SEAL_BYTES_MIN, sealedBytes } from "../../../core/store/snapshot/snapshot-seal.ts";
@@ -232,6 +234,50 @@ describe("users", () => {
     expect(await statusOf("GET", "/ns/safe/v1/kv/k", undefined, { authorization: `Bearer ${token}` })).toBe(404);
     await addRoot("other", admin);
     expect(await statusOf("GET", "/ns/other/v1/kv/k", undefined, { authorization: `Bearer ${token}` })).toBe(401);
+  });
+
+  test("of an app get no password that would not work, and no change locks its administrators out", async () => {
+    const own = await start(SERVING, "app");
+    url = own.urls[0]!;
+    onTestFinished(async () => {
+      url = server.urls[0]!;
+      await own.close();
+    });
+    await addRoot("default");
+    const logIn = async (store: string, name: string) => ({
+      authorization: (await v3(store, "auth/authenticate", { name, password: "pw" }))["token"] as string,
+    });
+    let headers: Record<string, string> = await logIn("default", "root");
+    const errorOf = async (path: string, body: object, more = {}) =>
+      (await v3("shop", `auth/${path}`, body, { ...headers, ...more }))["error"];
+    const change = async (path: string, body: object, more = {}) => expect(await errorOf(path, body, more)).toBeUndefined();
+    const ownLogins = async () =>
+      (JSON.parse((await send("GET", "/admin/namespaces/shop", undefined, ROOT)).text) as NamespaceStatus).ownLogins;
+    const role = APP_OWNER_ROLE;
+    await change("user/add", { name: "root", options: { no_password: true } });
+    await change("role/add", { name: role });
+    for (const one of ["root", role]) await change("user/grant", { user: "root", role: one });
+
+    expect(await errorOf("role/delete", { role })).toContain("no administrator could sign in");
+    await change("enable", {});
+    expect(await errorOf("role/delete", { role })).toContain("no administrator could sign in");
+    expect(await errorOf("user/revoke", { name: "root", role })).toContain("no administrator could sign in");
+    expect(await errorOf("user/changepw", { name: "root", password: "new" })).toContain("in the default store");
+    expect(await errorOf("user/add", { name: "carl", password: "pw" })).toContain("accepts no passwords");
+    await change("user/add", { name: "carl", password: "pw" }, { "quorate-force": "true" });
+    expect(await errorOf("user/grant", { user: "carl", role })).toContain("only marks");
+    expect((await send("POST", `/ns/shop/v1/roles/${role}/grant`, '{"allow":["locks:a:read"]}', ROOT)).text).toContain("only marks");
+    expect(await errorOf("role/delete", { role })).toContain("no administrator could sign in");
+    expect(await ownLogins()).toBe(false);
+
+    await change("user/grant", { user: "carl", role: "root" });
+    await change("role/delete", { role });
+    expect(await ownLogins()).toBe(true);
+    headers = await logIn("shop", "carl");
+    expect(await errorOf("user/delete", { name: "carl" })).toContain("the only administrator");
+    expect(await errorOf("user/revoke", { name: "carl", role: "root" })).toContain("the only administrator");
+    await change("user/changepw", { name: "root", password: "pw" });
+    await change("user/revoke", { name: "carl", role: "root" });
   });
 
   test("of the default store guard the namespaces that have none", async () => {

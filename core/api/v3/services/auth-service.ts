@@ -7,6 +7,7 @@ import { ROOT } from "../../../store/auth/auth-store.ts";
 import { entryOfPermission } from "../../../tokens/role-entries.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
+import { checkOtherAdministrator, checkOwnerRole, checkUsesPasswords } from "../../../access/app-logins.ts";
 import type { Authenticator } from "../../../access/authenticator.ts";
 import { checkUnscoped } from "../../../access/authorised-member.ts";
 import { isAdministrator } from "../../../access/before-proposing.ts";
@@ -63,6 +64,12 @@ export interface AuthHost extends SlicingHost {
   readonly checkAuthSwitch?: ((enables: boolean) => void) | undefined;
 }
 
+/** etcd's messages have no field for this, so it comes from a header. */
+export interface Forcing {
+  /** Whether to skip the checks that protect an app. */
+  readonly force: boolean;
+}
+
 export class AuthService {
   readonly #member: Member;
   readonly #authenticator: Authenticator;
@@ -98,16 +105,18 @@ export class AuthService {
     return { header: headerOf(this.#member), token };
   }
 
-  /** @throws QuorateError badField for a password hash that this store cannot verify */
-  async userAdd({ name, password, options, hashedPassword }: UserAddRequestMessage): Promise<HeaderOnly> {
+  /** @throws QuorateError badField for a password hash that this store cannot verify; conflict for a password in an app */
+  async userAdd({ name, password, options, hashedPassword }: UserAddRequestMessage, forcing: Forcing): Promise<HeaderOnly> {
     this.#checkAdmin(); // before the expensive hashing
+    // A hash comes from an import or a restore, which copies users as they are.
     if (hashedPassword !== "") return this.#change({ op: "userAdd", name, hash: hashIn(hashedPassword) });
-    const hash = options?.noPassword === true ? null : await this.#authenticator.hash(password);
+    const hash = options?.noPassword === true ? null : await this.#hash(password, forcing);
     return this.#change({ op: "userAdd", name, hash });
   }
 
   /** The deletion comes first, because it also works in a full store. Repeating the request completes a revocation that has failed. */
-  async userDelete({ name }: NameMessage, { force }: { readonly force: boolean }): Promise<HeaderOnly> {
+  async userDelete({ name }: NameMessage, { force }: Forcing): Promise<HeaderOnly> {
+    if (!force) await this.#checkMayResign(name);
     if (!force && (await this.#mayDelete(name))) await this.#host.checkNoAppDependsOn?.(name);
     const reply = await this.#change({ op: "userDelete", name }).catch((error: unknown) => {
       if (!isReason(error, "userNotFound")) throw error;
@@ -127,9 +136,9 @@ export class AuthService {
   }
 
   /** The password comes first, so that the old one cannot obtain further tokens. */
-  async userChangePassword({ name, password }: NamePasswordMessage): Promise<HeaderOnly> {
+  async userChangePassword({ name, password }: NamePasswordMessage, forcing: Forcing): Promise<HeaderOnly> {
     this.#checkAdmin();
-    const reply = await this.#change({ op: "userPassword", name, hash: await this.#authenticator.hash(password) });
+    const reply = await this.#change({ op: "userPassword", name, hash: await this.#hash(password, forcing) });
     await this.#host.endTokensOfPassword?.(name);
     return reply;
   }
@@ -138,7 +147,8 @@ export class AuthService {
     return this.#change({ op: "userGrant", name: user, role });
   }
 
-  userRevoke({ name, role }: UserRevokeRoleRequestMessage): Promise<HeaderOnly> {
+  async userRevoke({ name, role }: UserRevokeRoleRequestMessage): Promise<HeaderOnly> {
+    if (role === ROOT) await this.#checkMayResign(name);
     return this.#change({ op: "userRevoke", name, role });
   }
 
@@ -207,7 +217,25 @@ export class AuthService {
     return this.#change({ op });
   }
 
+  /** Whether this is a namespace that can leave its logins to the default store. */
+  get #hasDefaultStore(): boolean {
+    return this.#authenticator.loginStores.length > 1;
+  }
+
+  async #hash(password: string, { force }: Forcing): Promise<string> {
+    if (!force && this.#hasDefaultStore) checkUsesPasswords(await this.#fresh());
+    return this.#authenticator.hash(password);
+  }
+
+  /** A caller who removes another administrator remains one, however it has signed in. */
+  async #checkMayResign(name: string): Promise<void> {
+    if (this.#hasDefaultStore && name === this.#caller.user) checkOtherAdministrator(await this.#fresh(), name);
+  }
+
   async #change(change: AuthChange): Promise<HeaderOnly> {
+    // Proposals are checked only while authentication is on, but turning it on again would complete the lockout.
+    const { auth } = this.#member.store;
+    if (!auth.enabled && this.#caller.user !== null) checkOwnerRole(auth, change);
     const { revision } = await this.#member.propose({ kind: "auth", change });
     return { header: headerOf(this.#member, revision) };
   }

@@ -16,7 +16,7 @@ import { checkUser } from "../../../access/before-proposing.ts";
 import { nameOf } from "../../../access/caller.ts";
 import type { Credentials } from "../../../access/credentials.ts";
 import * as auth from "../codec/auth-messages.ts";
-import { type AuthHost, AuthService } from "./auth-service.ts";
+import { type AuthHost, AuthService, type Forcing } from "./auth-service.ts";
 import type { Cancellation } from "./cancellation.ts";
 import * as cluster from "../codec/cluster-messages.ts";
 import { ClusterService } from "./cluster-service.ts";
@@ -296,21 +296,24 @@ function authMethods(deps: ServiceDeps): Method[] {
   ];
 }
 
+const forcingOf = ({ credentials }: Call): Forcing => ({ force: credentials.header("quorate-force") === "true" });
+
 function userMethods(service: (call: Call) => AuthService): Method[] {
   return [
-    unary("UserAdd", ["/auth/user/add"], auth.USER_ADD_REQUEST, auth.USER_ADD_RESPONSE, (request, call) => service(call).userAdd(request)),
+    unary("UserAdd", ["/auth/user/add"], auth.USER_ADD_REQUEST, auth.USER_ADD_RESPONSE, (request, call) =>
+      service(call).userAdd(request, forcingOf(call)),
+    ),
     unary("UserGet", ["/auth/user/get"], auth.USER_GET_REQUEST, auth.USER_GET_RESPONSE, (request, call) => service(call).userGet(request)),
     unary("UserList", ["/auth/user/list"], auth.USER_LIST_REQUEST, auth.USER_LIST_RESPONSE, (_, call) => service(call).userList()),
     unary("UserDelete", ["/auth/user/delete"], auth.USER_DELETE_REQUEST, auth.USER_DELETE_RESPONSE, (request, call) =>
-      // etcd's message has no field for this.
-      service(call).userDelete(request, { force: call.credentials.header("quorate-force") === "true" }),
+      service(call).userDelete(request, forcingOf(call)),
     ),
     unary(
       "UserChangePassword",
       ["/auth/user/changepw"],
       auth.USER_CHANGE_PASSWORD_REQUEST,
       auth.USER_CHANGE_PASSWORD_RESPONSE,
-      (request, call) => service(call).userChangePassword(request),
+      (request, call) => service(call).userChangePassword(request, forcingOf(call)),
     ),
     unary("UserGrantRole", ["/auth/user/grant"], auth.USER_GRANT_ROLE_REQUEST, auth.USER_GRANT_ROLE_RESPONSE, (request, call) =>
       service(call).userGrant(request),

@@ -1,12 +1,7 @@
 /** `quorate user`: manages users, their passwords and roles. */
 import type { Command } from "commander";
-import { APP_OWNER_ROLE } from "../../../../core/access/app-namespace.ts";
-import { isQuorateError } from "../../../../core/errors.ts";
-import { ROOT } from "../../../../core/store/auth/auth-store.ts";
-import { printError } from "../../../visible-text.ts";
 import { newCommand, onCluster } from "../../client-command.ts";
-import type { Cluster, Header } from "../../../connection/cluster.ts";
-import { namespaceIn } from "../../../connection/namespaces.ts";
+import type { Header } from "../../../connection/cluster.ts";
 import { CommandError, EXIT } from "../../../exit-codes.ts";
 import { headerFields } from "../../output/messages.ts";
 import type { FieldLine, Shown } from "../../output/printer.ts";
@@ -21,7 +16,11 @@ interface Reply {
   readonly roles?: readonly string[];
 }
 
-interface PasswordFlags {
+interface ForceFlags {
+  readonly force?: boolean;
+}
+
+interface PasswordFlags extends ForceFlags {
   readonly interactive?: boolean;
   readonly password?: boolean;
   readonly newUserPassword?: string;
@@ -60,25 +59,15 @@ async function newPassword(name: string, interactive: boolean): Promise<string> 
   return typed!;
 }
 
-/** The password has been stored, so a check that fails does not fail the command. */
-async function warnIfApp(cluster: Cluster): Promise<void> {
-  const app = namespaceIn(cluster.settings.endpoints[0]!);
-  if (app === undefined) return;
-  try {
-    const { roles = [] } = await cluster.call<Reply>("auth/user/get", { name: ROOT }, { repeatable: true });
-    if (!roles.includes(APP_OWNER_ROLE)) return;
-    const remedy = `quorate app create ${app} --service NAME --allow GRANT`;
-    printError(`Warning: ${app} is an app, which accepts no passwords of its own users. To give a program a token, run: ${remedy}`);
-  } catch (error) {
-    if (!isQuorateError(error)) throw error;
-  }
-}
+const FORCE_PASSWORD = "in an app, store the password although it works only once the app has its own logins";
+
+const forcing = ({ force = false }: ForceFlags) => ({ headers: force ? { "quorate-force": "true" } : {} });
 
 function add(): Command {
   const command = newCommand("add", "add a user").argument("<name[:password]>", "name of the user, with or without the password");
   command.option("--interactive", "prompt for the password", true).option("--no-interactive", "read the password from standard input");
   command.option("--no-password", "sign in only with a client certificate");
-  command.option("--new-user-password <TEXT>", "password of the new user");
+  command.option("--new-user-password <TEXT>", "password of the new user").option("--force", FORCE_PASSWORD);
   return onCluster<PasswordFlags>(command, async ({ cluster, print }, [given], flags) => {
     const colon = given!.indexOf(":");
     const whole = flags.password === false || flags.newUserPassword !== undefined || colon < 0;
@@ -86,9 +75,12 @@ function add(): Command {
     if (name === "") throw new CommandError("empty user name is not allowed.", EXIT.usage);
     const typed = async (): Promise<string> => (colon < 0 ? newPassword(name, flags.interactive !== false) : given!.slice(colon + 1));
     const password = flags.password === false ? "" : (flags.newUserPassword ?? (await typed()));
-    const reply = await cluster.call<Reply>("auth/user/add", { name, password, options: { no_password: flags.password === false } });
+    const reply = await cluster.call<Reply>(
+      "auth/user/add",
+      { name, password, options: { no_password: flags.password === false } },
+      forcing(flags),
+    );
     print.show(changed(reply, `User ${name} created`));
-    if (flags.password !== false) await warnIfApp(cluster);
   });
 }
 
@@ -131,9 +123,8 @@ function remove(): Command {
   command.withNotes(`
 This revokes all tokens that the user has or has issued. If an app or its jobs run on one of them, the command changes nothing, and names
 the app.`);
-  return onCluster<{ force?: boolean }>(command, async ({ cluster, print }, [name], { force = false }) => {
-    const headers = force ? { "quorate-force": "true" } : {};
-    print.show(changed(await cluster.call<Reply>("auth/user/delete", { name }, { headers }), `User ${name} deleted`));
+  return onCluster<ForceFlags>(command, async ({ cluster, print }, [name], flags) => {
+    print.show(changed(await cluster.call<Reply>("auth/user/delete", { name }, forcing(flags)), `User ${name} deleted`));
     await warnOfStoppedJobs(cluster);
   });
 }
@@ -144,10 +135,10 @@ function passwd(): Command {
     USER,
   );
   command.option("--interactive", "prompt for the password", true).option("--no-interactive", "read the password from standard input");
-  return onCluster<PasswordFlags>(command, async ({ cluster, print }, [name], { interactive }) => {
-    const password = await newPassword(name!, interactive !== false);
-    print.show(changed(await cluster.call<Reply>("auth/user/changepw", { name, password }), "Password updated"));
-    await warnIfApp(cluster);
+  command.option("--force", FORCE_PASSWORD);
+  return onCluster<PasswordFlags>(command, async ({ cluster, print }, [name], flags) => {
+    const password = await newPassword(name!, flags.interactive !== false);
+    print.show(changed(await cluster.call<Reply>("auth/user/changepw", { name, password }, forcing(flags)), "Password updated"));
   });
 }
 

@@ -145,8 +145,9 @@ test("a token is the password only of its own user, in its own app, and until it
   expect(await logIn("/ns/shop", "app.dns")).toEqual(refusal);
 });
 
-test("the command that sets a password in an app says that it will not work, and so does the refusal", async () => {
-  expect((await asRoot("user add proxy:secret", "/ns/shop")).stderr).toMatch(/shop is an app.*quorate app create shop --service/);
+test("an app refuses to store a password unless it is forced to, and says why one does not sign in", async () => {
+  expect((await asRoot("user add proxy:secret", "/ns/shop")).stderr).toMatch(/this is an app.*quorate app create NAME --service/);
+  expect((await asRoot("user add proxy:secret --force", "/ns/shop")).stderr).toBe("");
   const reply = await fetch(`${url}/ns/shop/v1/services`, { headers: { authorization: `Basic ${btoa("proxy:secret")}` } });
   expect([reply.status, await reply.text()]).toEqual([401, expect.stringContaining("this is an app")]);
   await asRoot("namespace create plain");
