@@ -68,18 +68,24 @@ export class AttemptLog {
 }
 
 /** Returns the attempts with their responses, newest first. */
-export function readAttempts(store: StoreView, { queue, nonce }: TargetState): AttemptRecord[] {
-  const read = (prefix: Bytes): AttemptRecord[] => {
-    // A commit whose outcome was unknown may have been repeated.
-    const distinct = new Map<string, AttemptRecord>();
-    for (const { value } of newestFirst(store, prefix, false)) {
-      const slot = slotSchema.safeParse(objectIn(value)).data;
-      if (slot?.nonce === nonce) for (const one of slot.attempts.toReversed()) distinct.set(`${one.id} ${one.deliveries} ${one.at}`, one);
-      if (distinct.size >= ATTEMPTS_MAX) break;
-    }
-    return [...distinct.values()].slice(0, ATTEMPTS_MAX);
-  };
-  return [...read(successesPrefix(queue)), ...read(failuresPrefix(queue))].toSorted((a, b) => b.at - a.at);
+export function readAttempts(store: StoreView, target: TargetState): AttemptRecord[] {
+  return [...readSlots(store, successesPrefix(target.queue), target), ...readFailures(store, target)].toSorted((a, b) => b.at - a.at);
+}
+
+/** Like `readAttempts`, but only those with an error. */
+export function readFailures(store: StoreView, target: TargetState): AttemptRecord[] {
+  return readSlots(store, failuresPrefix(target.queue), target);
+}
+
+function readSlots(store: StoreView, prefix: Bytes, { nonce }: TargetState): AttemptRecord[] {
+  // A commit whose outcome was unknown may have been repeated.
+  const distinct = new Map<string, AttemptRecord>();
+  for (const { value } of newestFirst(store, prefix, false)) {
+    const slot = slotSchema.safeParse(objectIn(value)).data;
+    if (slot?.nonce === nonce) for (const one of slot.attempts.toReversed()) distinct.set(`${one.id} ${one.deliveries} ${one.at}`, one);
+    if (distinct.size >= ATTEMPTS_MAX) break;
+  }
+  return [...distinct.values()].slice(0, ATTEMPTS_MAX);
 }
 
 /** Deletes the failures of a removed target, to which its manager has no direct access. */

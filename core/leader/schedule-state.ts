@@ -25,6 +25,7 @@ import type { StoreView } from "../store/store-view.ts";
 import { hasKeys, readKey } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
 import { problemOfAuthor } from "./runner-context.ts";
+import { readFailures } from "./push-log.ts";
 import { diagnoseTarget } from "./push-problems.ts";
 import { pauseProblem } from "./restore-keys.ts";
 import { timestampMs } from "../recipes/timestamps.ts";
@@ -37,6 +38,8 @@ const SEARCHED_MAX = 10_000;
 interface QueueSearch {
   readonly keys: ReadonlyMap<string, Bytes>;
   readonly isComplete: boolean;
+  /** IDs of the recent messages whose handler has failed after it had acknowledged them. */
+  readonly lateFailures: ReadonlySet<string>;
 }
 
 /** Searches of the current revision, since thousands of schedules can share a queue. */
@@ -51,7 +54,10 @@ function searchQueue(store: StoreView, queue: string): QueueSearch {
     );
     // A release before 0.4 may have moved a message, so that it is no longer marked as scheduled.
     const found = pages.flatMap(({ kvs }) => kvs);
+    const target = targetIn(queue, store.range(readOf(targetKeys(queue))).kvs);
+    const failures = target === undefined ? [] : readFailures(store, target);
     byQueue.set(queue, {
+      lateFailures: new Set(failures.filter(({ outcome }) => outcome === "delivered").map(({ id }) => id)),
       keys: new Map(found.map(({ key }) => [itemIn(key)?.id ?? "", key])),
       isComplete: pages.every(({ more }) => !more),
     });
@@ -69,9 +75,9 @@ export function readOutcome({ member: { store }, host }: LeaderServices, queue: 
   if (run.outcome !== undefined || run.id === undefined || !isName(queue)) return run.outcome ?? "unknown";
   if (isDeadLetter(store, queue, run)) return "failed";
   if (hasKeyUnder(store, queueKey(queue, visiblePrefix(PRIORITY_DEFAULT) + itemPrefix(run.id)))) return "queued";
-  const { keys, isComplete } = searchQueue(store, queue);
+  const { keys, isComplete, lateFailures } = searchQueue(store, queue);
   const key = keys.get(run.id);
-  if (key === undefined) return isComplete ? "finished" : "unknown";
+  if (key === undefined) return lateFailures.has(run.id) ? "failed" : isComplete ? "finished" : "unknown";
   const isHeld = isInFlightKey(key) && Number(deadlineSegment(key)) > timestampMs(host);
   return isHeld && !isBackingOff(store, queue, key) ? "running" : "retrying";
 }

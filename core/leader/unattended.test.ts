@@ -4,6 +4,7 @@ import { LocalMember } from "../../test/support/members/local-member.ts";
 import { localServices } from "../../test/support/members/local-services.ts";
 import { ascii } from "../bytes/bytes.ts";
 import { errTooManyWatches } from "../errors.ts";
+import { readSchedule } from "../recipes/queues/schedule.ts";
 import { setQueue } from "../recipes/queues/queue-settings.ts";
 import { deleteOp, keysUnder, oneKey, putOp, readOf, txnOf } from "../recipes/requests.ts";
 import type { Operation } from "../store/command.ts";
@@ -298,4 +299,22 @@ test("a health check that is refused is a problem until its instance is gone", a
   await write(deleteOp(oneKey(key)));
   await runAfter(HOUR);
   expect([runners.problems(), warnings]).toEqual([[], ["a health check has a problem"]]);
+});
+
+test.each([
+  ["POST", "dead/redrive", "finished"],
+  ["DELETE", "dead", "failed"],
+])("after %s %s, the failed run of a schedule is %s", async (method, path, outcome) => {
+  const root = contextAs(services, "root");
+  await call("PUT", "/v1/schedules/n", { every: "1h", queue: "s" });
+  await runAfter(HOUR);
+  const [message] = member.store.range(readOf(MESSAGES)).kvs;
+  const deadKey = ascii(`/quorate/queues/s/x/${message!.key.split("/").at(-1)}`);
+  await root.store.txn(txnOf([], [deleteOp(MESSAGES), putOp(deadKey, ascii('{"priority":5}\n'))]));
+  await runAfter(HOUR);
+  expect((await readSchedule(root, "n"))!.runs!.at(-1)!.outcome).toBe("failed");
+  await call(method, `/v1/queues/s/${path}`);
+  await write(deleteOp(MESSAGES));
+  const { runs } = (await call("GET", "/v1/schedules/n")) as { runs: { outcome: string }[] };
+  expect(runs.at(-1)!.outcome).toBe(outcome);
 });

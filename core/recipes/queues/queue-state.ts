@@ -1,7 +1,6 @@
 /** Inspects a queue, and delivers or deletes its dead messages. */
 import { type Bytes, successor } from "../../bytes/bytes.ts";
-import { errPreconditionFailed } from "../../errors.ts";
-import type { Compare, KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
+import type { KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { destinationOf, dueDelays, dueIn, dueTimeOf, endOfDueDelays, isDelay, moveEach, promoteAll } from "./queue-due.ts";
 import {
@@ -267,10 +266,16 @@ export interface RedriveOptions extends CallOptions {
   id?: string | undefined;
   /** Returns the revision at which to select the dead messages. Default: the current one. */
   asOf?: (() => Promise<number>) | undefined;
+  /** @internal Only the messages for which this holds. */
+  only?: ((kv: KeyValue) => boolean) | undefined;
 }
 
 /** Requeues dead-lettered messages at their original positions, and resets their delivery counts. @returns their number */
-export async function redriveDead(context: RecipeContext, name: string, { id, asOf, ...options }: RedriveOptions = {}): Promise<number> {
+export async function redriveDead(
+  context: RecipeContext,
+  name: string,
+  { id, asOf, only, ...options }: RedriveOptions = {},
+): Promise<number> {
   await promoteAll(context, name, options);
   let revision = (await asOf?.()) ?? 0;
   const all = keysUnder(queueKey(name, `${STATE.dead}${id === undefined ? "" : segmentOf(id, "id")}`));
@@ -296,6 +301,7 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
     const moved = await moveEach(page, async (kv): Promise<boolean> => {
       const item = itemIn(kv.key);
       if (item === undefined || (id !== undefined && item.id !== id)) return false; // a foreign key, or not the requested message
+      if (only?.(kv) === false) return false;
       if (dead.get(kv.key) !== kv.modRevision) return true;
       const { held, body } = heldIn(kv.value);
       const to = visibleKey(name, held.priority, { ...item, deliveries: 0 });
@@ -314,24 +320,16 @@ export async function redriveDead(context: RecipeContext, name: string, { id, as
 /**
  * Deletes the dead messages.
  * @param options of the transaction that deletes them
- * @param asOf returns a revision. If a message has died after it, none is deleted
  * @returns their number
  */
-export async function purgeDead(
-  context: RecipeContext,
-  name: string,
-  options: CallOptions = {},
-  asOf?: () => Promise<number>,
-): Promise<number> {
+export async function purgeDead(context: RecipeContext, name: string, options: CallOptions = {}): Promise<number> {
   const { signal } = options;
   const before = await promoteAll(context, name, { signal });
   const all = keysUnder(queueKey(name, STATE.dead));
-  const noneSince: Compare[] = asOf === undefined ? [] : [{ ...all, target: "mod", operator: "less", value: (await asOf()) + 1 }];
   return withRetries(
     context,
     async (isAgain) => {
-      const { succeeded, responses } = await context.store.txn(txnOf(noneSince, [deleteOp(all)]), options);
-      if (!succeeded) throw errPreconditionFailed("nothing was changed, because a further dead letter has arrived", 0);
+      const { responses } = await context.store.txn(txnOf([], [deleteOp(all)]), options);
       const [first] = responses;
       const deleted = first?.op === "delete" ? first.deleted : 0;
       return isAgain ? Math.max(deleted, await countAt(context, all, before)) : deleted;

@@ -47,6 +47,11 @@ export function trimRuns(runs: readonly StoredRun[]): StoredRun[] {
   return sent < RUNS_MAX ? runs.slice(0, RUNS_MAX) : [...runs.slice(0, RUNS_MAX - 1), runs[sent]!];
 }
 
+/** When a run was sent. For one that was left out, when it was due, and not when that was noted. */
+export function timeOfRun({ id, at, scheduledAt }: Pick<StoredRun, "at" | "scheduledAt"> & { readonly id?: string | null }): number {
+  return typeof id === "string" ? at : scheduledAt;
+}
+
 /** Adds a `missed` entry if a time that is about to be discarded has passed. It also stands for the later times until now. */
 export function withMissedRun(
   runs: readonly StoredRun[] | undefined,
@@ -54,7 +59,11 @@ export function withMissedRun(
   nowMs: number,
 ): readonly StoredRun[] | undefined {
   if (dueMs === null || dueMs > nowMs) return runs;
-  return trimRuns([{ scheduledAt: Math.floor(dueMs), at: Math.floor(nowMs), outcome: "missed" }, ...(runs ?? [])]);
+  const missed: StoredRun = { scheduledAt: Math.floor(dueMs), at: Math.floor(nowMs), outcome: "missed" };
+  const isLater = (run: StoredRun): boolean => timeOfRun(run) > dueMs && timeOfRun(run) <= nowMs;
+  const known = runs ?? [];
+  // Manual runs can have happened since.
+  return trimRuns([...known.filter(isLater), missed, ...known.filter((run) => !isLater(run))]);
 }
 
 /** Whether the last message is still visible, or the schedule's group has one that is in flight or waits for a retry. */

@@ -18,7 +18,7 @@ import { nameOfKey, prefixOf, segmentOf } from "../names.ts";
 import { forgetBound, queueCapacity, whenAdding } from "./queue-bound.ts";
 import { prepareEnqueue } from "./queue-add.ts";
 import { idsAt, putWithin } from "./queue.ts";
-import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, trimRuns, withMissedRun } from "./schedule-runs.ts";
+import { type StoredRun, TICKS_MAX, hasUnfinishedRun, parseRuns, timeOfRun, trimRuns, withMissedRun } from "./schedule-runs.ts";
 import { checkTimes } from "./schedule-times.ts";
 import { commit, readKeys } from "../retry.ts";
 import { deleteOp, keysUnder, modifiedAt, oneKey, putOp, readOf, recordOps, txnOf } from "../requests.ts";
@@ -284,8 +284,20 @@ export async function recordManualRun(context: RecipeContext, schedule: Schedule
   const { runs = [] } = schedule;
   const id = idsAt(run.revision, 1)[0]!;
   if (schedule.queue !== run.queue || runs.some((listed) => listed.id === id)) return true;
-  const added = [{ scheduledAt: run.atMs, at: run.atMs, id }, ...runs].toSorted((a, b) => b.at - a.at);
+  const added = [{ scheduledAt: run.atMs, at: run.atMs, id }, ...runs].toSorted((a, b) => timeOfRun(b) - timeOfRun(a));
   return update(context, { ...schedule, runs: trimRuns(added) });
+}
+
+/**
+ * Takes back the stored failure of runs whose messages are in the queue again.
+ * @returns false if the schedule was changed since it was read
+ */
+export async function reopenRuns(context: RecipeContext, schedule: ScheduleState, ids: readonly string[]): Promise<boolean> {
+  const isRetried = ({ id = "", outcome }: StoredRun): boolean => outcome === "failed" && ids.includes(id);
+  const { runs = [] } = schedule;
+  if (!runs.some(isRetried)) return true;
+  const reopened = ({ outcome: _, ...run }: StoredRun): StoredRun => run;
+  return update(context, { ...schedule, runs: runs.map((run) => (isRetried(run) ? reopened(run) : run)) });
 }
 
 export interface FireOptions extends CallOptions {

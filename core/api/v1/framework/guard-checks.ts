@@ -4,12 +4,14 @@ import type { RecipeContext } from "../../../recipes/client-port.ts";
 import { txnOf } from "../../../recipes/requests.ts";
 import { ROOT } from "../../../store/auth/auth-store.ts";
 import { AuthorisedMember } from "../../../access/authorised-member.ts";
-import { contextAs } from "../../../leader/runner-context.ts";
+import { AuthoredMember } from "../../../access/authored-member.ts";
+import { MemberStore } from "../../../local-store/member-store.ts";
+import type { Member } from "../../../replica/member.ts";
 import { conditionsOf } from "./conditions.ts";
 import { GUARD, GuardedStore } from "./guarded-store.ts";
 import type { Call } from "./operation.ts";
 
-type GuardedCall = Pick<Call, "request" | "store" | "services" | "signal">;
+type GuardedCall = Pick<Call, "request" | "store" | "services" | "signal" | "caller" | "author">;
 
 /**
  * Checks the guard of a request, if it has one, with the caller's permissions. It can be lost right afterwards, so rely on this alone only
@@ -24,12 +26,21 @@ export async function checkGuard({ request, store, services, signal }: GuardedCa
   if (!succeeded) throw errorFor(responses);
 }
 
-/** The store for writes that root makes on behalf of a caller. They keep the caller's guard. @throws QuorateError as `checkGuard` does */
+function rootFor({ services, request, caller, author = caller }: GuardedCall): Member {
+  return new AuthoredMember(new AuthorisedMember(services.member, { user: ROOT }), request, author);
+}
+
+/** The store for writes that root makes on behalf of a caller. The history names the caller. */
+export function rootContextFor(call: GuardedCall): RecipeContext {
+  return { store: new MemberStore(rootFor(call), call.services), host: call.services.host };
+}
+
+/** Like `rootContextFor`, but the writes keep the caller's guard. @throws QuorateError as `checkGuard` does */
 export async function guardedRootContext(call: GuardedCall): Promise<RecipeContext> {
   const { request, services } = call;
   const guard = request.header(GUARD);
-  if (guard === undefined) return contextAs(services, ROOT);
+  if (guard === undefined) return rootContextFor(call);
   // Otherwise root's comparison would tell the caller about a key that it may not read.
   await checkGuard(call);
-  return { store: new GuardedStore(new AuthorisedMember(services.member, { user: ROOT }), services, guard), host: services.host };
+  return { store: new GuardedStore(rootFor(call), services, guard), host: services.host };
 }

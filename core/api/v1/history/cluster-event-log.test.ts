@@ -99,3 +99,20 @@ test("a restarted member restores its log without duplicates, and drops the olde
   expect(again.events).toHaveLength(CLUSTER_EVENTS_MAX);
   expect(again.events[0]?.text).toBe("leads in term 3");
 });
+
+test("a peer that was lost before a restart is logged when it is back", () => {
+  const scene = new Scene();
+  const first = scene.clusterLog();
+  first.poll();
+  scene.links[0] = { peer: "2", connected: false, problem: null, changedAt: 4_000 };
+  first.poll();
+  const again = scene.clusterLog(first.events);
+  again.poll();
+  scene.links[0] = { peer: "2", connected: true, problem: null, changedAt: 5_000 };
+  again.poll();
+  expect(logged(again, 2)).toEqual([
+    "4000 b cannot be reached from a",
+    "100 a started with version 1.2.3",
+    "5000 b can be reached again from a",
+  ]);
+});

@@ -59,6 +59,9 @@ interface ClusterState {
 
 type KeyspaceAlarm = Alarm & Pick<ClusterEvent, "namespace">;
 
+const LOST = "cannot be reached";
+const REACHED = "can be reached again";
+
 const ALARMS: Readonly<Record<Alarm["alarm"], string>> = {
   nospace: "is full: the alarm NOSPACE was raised",
   corrupt: "has diverged from the leader: the alarm CORRUPT was raised",
@@ -158,15 +161,22 @@ export class ClusterEventLog {
   /** A member that was never connected may not have been started yet. */
   #links(): void {
     for (const { peer, connected, problem, changedAt } of this.#options.links()) {
-      const before = this.#connected.get(peer);
+      const before = this.#connected.get(peer) ?? (this.#wasLost(peer) ? false : undefined);
       if (before === connected || (before === undefined && !connected)) continue;
       this.#connected.set(peer, connected);
       if (before === undefined) continue;
       const about = { time: changedAt ?? this.#options.wallMs(), kind: "member", name: this.#nameOf(peer) } as const;
       const here = this.#nameOf(this.#options.member.memberId);
-      if (connected) this.#append({ ...about, text: `can be reached again from ${here}`, tone: "good" });
-      else this.#append({ ...about, text: `cannot be reached from ${here}${problem === null ? "" : `: ${problem}`}`, tone: "bad" });
+      if (connected) this.#append({ ...about, text: `${REACHED} from ${here}`, tone: "good" });
+      else this.#append({ ...about, text: `${LOST} from ${here}${problem === null ? "" : `: ${problem}`}`, tone: "bad" });
     }
+  }
+
+  /** Whether the log ends with the loss of a peer, so that its return is news also after a restart. */
+  #wasLost(peer: string): boolean {
+    const name = this.#nameOf(peer);
+    const last = this.#events.findLast((note) => note.name === name && [LOST, REACHED].some((start) => note.text.startsWith(start)));
+    return last?.text.startsWith(LOST) === true;
   }
 
   #nameOf(id: string): string {

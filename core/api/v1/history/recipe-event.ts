@@ -2,6 +2,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import type { Host } from "../../../recipes/client-port.ts";
 import type { KeyRange, RangeRequest, RangeResult } from "../../../store/command.ts";
+import type { StoreView } from "../../../store/store-view.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import type { Tone } from "./cluster-event-log.ts";
 
@@ -20,8 +21,6 @@ export interface RecipeEvent {
   /** Why that instance has failed, if it has. */
   readonly failure?: string;
   readonly revision: number;
-  /** The store has written the key as root, whoever asked for it. */
-  readonly isAuthorUnknown?: true;
   /** Callers that may read these keys may see the event. */
   readonly range: KeyRange;
 }
@@ -29,6 +28,8 @@ export interface RecipeEvent {
 /** A reader's access to the store. */
 export interface HistoryView {
   readonly host: Host;
+  /** @throws QuorateError compacted */
+  readonly origin: StoreView["origin"];
   /** Reads in time slices, because an earlier revision can be far back among many keys. @throws QuorateError compacted */
   readonly range: (request: RangeRequest) => Promise<RangeResult>;
 }

@@ -7,19 +7,21 @@ import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { converted, inSlices } from "../../../flow/steps.ts";
 import { isName, kindPrefix, nameOfSegment, segmentOf } from "../../../recipes/names.ts";
 import { STATE, isItem, parseState } from "../../../recipes/queues/queue-keys.ts";
-import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
-import { objectIn } from "../../../recipes/stored.ts";
+import { keysUnder, readOf } from "../../../recipes/requests.ts";
 import type { KeyRange, KeyValue } from "../../../store/command.ts";
 import type { WatchEvent } from "../../../store/watch/watcher.ts";
 import { listOf, truncate } from "./event-texts.ts";
 import { HolderReader } from "./holder-events.ts";
 import type { Emit, HistoryView, RecipeEventKind, RecipeEventReader } from "./recipe-event.ts";
+import { QueueActionReader } from "./queue-action-events.ts";
+import { ScheduleReader } from "./schedule-events.ts";
 import { ServiceReader, statementReader } from "./service-events.ts";
 
 /** The readers by the segment of a key after `/quorate/`. */
 export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<string, RecipeEventReader>> {
   const rollouts = new RolloutReader(view, emit);
   const config = new ConfigReader(emit);
+  const queues = [new QueueReader(view, emit), new QueueActionReader(view, emit)];
   return {
     locks: new HolderReader(view, emit, "lock"),
     elections: new HolderReader(view, emit, "election"),
@@ -31,8 +33,11 @@ export function readersFor(view: HistoryView, emit: Emit): Readonly<Record<strin
       finish: () => config.finish(),
     },
     "config-acks": rollouts,
-    queues: new QueueReader(view, emit),
-    schedules: new ScheduleReader(emit),
+    queues: {
+      take: (event, segment) => queues.forEach((reader) => reader.take(event, segment)),
+      finish: async () => void (await Promise.all(queues.map((reader) => reader.finish()))),
+    },
+    schedules: new ScheduleReader(view, emit),
     services: new ServiceReader(view, emit),
     "required-services": statementReader(emit, "required"),
     "retired-services": statementReader(emit, "retired"),
@@ -219,29 +224,5 @@ class QueueReader implements RecipeEventReader {
       if (reached < thresholds.length && count >= thresholds[reached]!) onReached(thresholds[reached++]!, revision);
       else if (reached > 0 && count < thresholds[reached - 1]! / 2) reached--;
     }
-  }
-}
-
-/** Schedules that stop, because they cannot run. */
-class ScheduleReader implements RecipeEventReader {
-  readonly #emit: Emit;
-
-  constructor(emit: Emit) {
-    this.#emit = emit;
-  }
-
-  take({ type, kv }: WatchEvent, segment: Bytes): void {
-    const problem = type === "put" ? objectIn(kv.value)?.["problem"] : undefined;
-    const text =
-      type === "delete"
-        ? "was deleted"
-        : typeof problem === "string"
-          ? `stopped: ${truncate(problem)}`
-          : kv.version === 1
-            ? "was created"
-            : undefined;
-    if (text === undefined) return; // it has run, or was changed
-    const tone = typeof problem === "string" ? ({ tone: "bad" } as const) : {};
-    this.#emit({ kind: "schedule", name: nameOfSegment(segment), text, ...tone, revision: kv.modRevision, range: oneKey(kv.key) });
   }
 }

@@ -85,7 +85,7 @@ export function statementReader(emit: Emit, statement: "required" | "retired"): 
       if (min === undefined) return;
       const text = `is ${type === "put" ? "" : "no longer "}${statement}${min > 1 ? `, with at least ${min} usable instances` : ""}`;
       const range = keysUnder((kindPrefix("services") + segment + "/") as Bytes);
-      emit({ kind: "service", name: nameOfSegment(segment), text, revision: kv.modRevision, range, isAuthorUnknown: true });
+      emit({ kind: "service", name: nameOfSegment(segment), text, revision: kv.modRevision, range });
     },
   };
 }

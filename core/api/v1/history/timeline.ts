@@ -1,6 +1,7 @@
 /** A timeline of cluster events and recipe events (locks, configuration, queues and others), newest first. */
 import * as z from "zod";
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
+import { hexId } from "../../../bytes/hex-id.ts";
 import { errBadField, errCompacted } from "../../../errors.ts";
 import { nameOfSegment } from "../../../recipes/names.ts";
 import { isCompacted } from "../../../recipes/retry.ts";
@@ -68,6 +69,7 @@ const timeline = operation("GET", "/v1/timeline", () => ({
         next: z.int().nullable().describe("Pass this as `before` to get older entries; null if there are none."),
         oldest: z.int().nullable().describe("Key history before this time is compacted; null if it is complete."),
         revision: z.int(),
+        seenBy: z.string().describe("Name of the responding member."),
       }),
     },
   },
@@ -80,8 +82,10 @@ const timeline = operation("GET", "/v1/timeline", () => ({
     const { entries, next } = await pageOf(call, rangeOf(store, query, context.host.clockMs()));
     const compacted = Math.max(1, store.compactedRevision);
     const oldest = compacted > 1 && compacted < store.revision ? store.origin(compacted + 1).time : null;
+    const { memberId } = services.member;
+    const seenBy = services.member.members().find(({ id }) => id === memberId)?.name || hexId(memberId);
     // One revision can end any number of locks and instances.
-    return lazyJson(call, { entries: new LazyList(entries, (entry) => entry), next, oldest, revision }, revision);
+    return lazyJson(call, { entries: new LazyList(entries, (entry) => entry), next, oldest, revision, seenBy }, revision);
   },
 }));
 
@@ -194,9 +198,9 @@ async function recipeEvents(call: TimelineCall, span: Span, isWanted: (one: Reci
   return { found, readTo: end > first ? store.origin(end + 1).time : 0 };
 }
 
-function entryOf({ member }: TimelineCall, { range: _, isAuthorUnknown, ...event }: RecipeEvent): Entry {
+function entryOf({ member }: TimelineCall, { range: _, ...event }: RecipeEvent): Entry {
   const { time, author } = member.store.origin(event.revision);
-  const by = author === null || isAuthorUnknown ? {} : { by: authorToJson(author) };
+  const by = author === null ? {} : { by: authorToJson(author) };
   return { time, ...event, ...by };
 }
 
@@ -225,7 +229,10 @@ async function recipeEventsIn(call: TimelineCall, after: number, revision: numbe
     if (++reads % SLICE_READS === 0) await services.scheduler.pause();
     return unrestricted.range(request, { signal, serializable: true, bytesMax: Infinity });
   };
-  const readers = readersFor({ host: services.host, range }, (one) => void found.push(one));
+  const readers = readersFor(
+    { host: services.host, range, origin: (of) => services.member.store.origin(of) },
+    (one) => void found.push(one),
+  );
   const { name } = call.query;
   const takeAll = async (events: readonly WatchEvent[]): Promise<void> => {
     for (const event of events) {

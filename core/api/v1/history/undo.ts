@@ -131,9 +131,14 @@ async function startOf({ store }: Pick<UndoCall, "store">, session: CommandSessi
   return { revision, since: { revision: Math.floor(number / 2), isOldest: number % 2 === 1 } };
 }
 
+interface Selection {
+  readonly only?: readonly Bytes[] | undefined;
+  readonly keepNewer: boolean;
+}
+
 /** @param start set if the request may be a retry @throws QuorateError `resultNotKept` if it is, and the history has been compacted */
 async function plan(
-  call: UndoCall,
+  call: UndoCall & { readonly body: Selection },
   range: KeyRange,
   { revision: since }: PastState,
   start: { readonly revision: number; readonly session: CommandSession } | undefined,
@@ -142,8 +147,10 @@ async function plan(
   try {
     // Thousands of transient queue messages must not count against the limit for the keys to restore.
     const isNeeded = isOfRecipes(range) ? undefined : isPlain;
-    const period = { since: String(since), until, nowMs: call.context.host.clockMs(), isNeeded };
-    return await differences(call, range, period, planner(range));
+    const only = call.body.only && new Set(call.body.only);
+    const isWanted = only && ((key: Bytes) => only.has(key));
+    const period = { since: String(since), until, nowMs: call.context.host.clockMs(), isNeeded, isWanted };
+    return await differences(call, range, period, planner(range, call.body.keepNewer ? since : Infinity));
   } catch (error) {
     const done = start && isCompacted(error) ? await revisionOfStep(call.store, start.session, range.key) : undefined;
     throw done === undefined ? error : errResultNotKept(done);
@@ -152,9 +159,9 @@ async function plan(
 
 /** What is done with a key, or why nothing is. */
 const actionOut = z
-  .enum(["write", "delete", "keepLeased", "keepRecipe"])
+  .enum(["write", "delete", "keepNewer", "keepLeased", "keepRecipe"])
   .describe(
-    "`keepLeased`: the key belongs to a lease, now or then, and stays as it is. `keepRecipe`: it belongs to a lock, a queue or another recipe, and stays unless `prefix` or `key` begins with `/quorate/`.",
+    "`keepNewer`: see the field of that name. `keepLeased`: the key belongs to a lease, now or then, and stays as it is. `keepRecipe`: it belongs to a lock, a queue or another recipe, and stays unless `prefix` or `key` begins with `/quorate/`.",
   );
 type Action = z.infer<typeof actionOut>;
 
@@ -168,6 +175,8 @@ const undo = operation("POST", "/v1/undo", () => ({
     key: bytesField.optional().describe("One key."),
     prefix: bytesField.optional().describe("All keys with this prefix. An empty prefix means all keys."),
     since: z.union([z.string(), z.int().transform(String)]).describe(`The earlier state. ${STATE}`),
+    only: z.array(bytesField).max(KEYS_MAX).optional().describe("Only these keys among them. Default: all."),
+    keepNewer: z.boolean().default(false).describe("Neither delete nor overwrite the keys that were created since that state."),
     dryRun: z.boolean().default(false).describe("Only report what would be done."),
     revision: z
       .int()
@@ -251,13 +260,16 @@ const isOfRecipes = ({ key }: KeyRange): boolean => key.startsWith(RECIPES);
 
 const isChange = (action: Action): boolean => action === "write" || action === "delete";
 
-/** @returns a function that plans one key after the other, in key order */
-function planner(range: KeyRange): (one: Difference) => Planned {
+/**
+ * @param newerThan keys that were created after this revision are kept
+ * @returns a function that plans one key after the other, in key order
+ */
+function planner(range: KeyRange, newerThan: number): (one: Difference) => Planned {
   let expired: Bytes | undefined;
   return (one) => {
     const { key, before, after, revision } = one;
     if (isExpiredDirectory(one) && (expired === undefined || !key.startsWith(expired))) expired = key;
-    const action = expired !== undefined && key.startsWith(expired) ? "keepLeased" : actionFor(one, range);
+    const action = expired !== undefined && key.startsWith(expired) ? "keepLeased" : actionFor(one, range, newerThan);
     return { key, action, modRevision: after?.modRevision ?? 0, changedAt: revision, bytes: key.length + lengthOf(before) };
   };
 }
@@ -275,9 +287,10 @@ const errPartlyDone = ({ code, reason, message, details }: QuorateError, keys: n
     outcome: "unknown",
   });
 
-function actionFor({ key, before, after }: Difference, range: KeyRange): Action {
+function actionFor({ key, before, after }: Difference, range: KeyRange, newerThan: number): Action {
   if ([before, after].some((kv) => kv !== undefined && kv.lease !== NO_LEASE)) return "keepLeased";
   if (key.startsWith(RECIPES) && !isOfRecipes(range)) return "keepRecipe";
+  if (after !== undefined && after.createRevision > newerThan) return "keepNewer";
   return before === undefined ? "delete" : "write";
 }
 

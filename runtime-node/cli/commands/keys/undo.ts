@@ -16,6 +16,7 @@ type Undone = ReplyOf<"POST /v1/undo">;
 const ACTIONS = {
   write: "write",
   delete: "delete",
+  keepNewer: "keep (newer)",
   keepLeased: "keep (belongs to a lease)",
   keepRecipe: "keep (belongs to a lock, a queue or the like)",
 } as const;

@@ -1,4 +1,5 @@
 /** `quorate schedule`: declares, shows, runs, pauses and deletes schedules. */
+import { timeOfRun } from "../../../../core/recipes/queues/schedule-runs.ts";
 import { type Command, Option } from "commander";
 import {
   type ScheduleStatus,
@@ -39,6 +40,15 @@ export function command(): Command {
 const named = (name: string, description: string): ClientCommand =>
   newCommand(name, description).argument("<name>", "name of the schedule");
 const formatTime = (ms: number | null): string => (ms === null ? "-" : new Date(ms).toISOString());
+
+/** A run that was sent later than this also shows when it was due. */
+const LATE_MS = 1_000;
+
+function formatRun(run: ScheduleStatus["runs"][number]): string {
+  const { scheduledAt, outcome, id } = run;
+  const due = timeOfRun(run) - scheduledAt < LATE_MS ? "" : `, due ${formatTime(scheduledAt)}`;
+  return `${formatTime(timeOfRun(run))} ${outcome}${id === null ? "" : `, message ${id}`}${due}`;
+}
 
 function formatState({ paused, problem, next }: ScheduleStatus): string {
   if (problem === null) return paused ? "paused" : "active";
@@ -96,10 +106,7 @@ function get(): Command {
     const { cron, tz, queue, catchUp, overlap, problem } = found;
     const every = found.every === undefined ? undefined : durationText(found.every);
     const facts = { cron, every, tz, queue, catchUp, overlap, state: formatState(found), problem, next: formatTime(found.next) };
-    const runs = found.runs.map(({ scheduledAt, outcome, id }): Fact => [
-      "run",
-      `${formatTime(scheduledAt)} ${outcome}${id === null ? "" : `, message ${id}`}`,
-    ]);
+    const runs = found.runs.map((run): Fact => ["run", formatRun(run)]);
     print.show(shownFacts([...Object.entries(facts), ...runs], found));
   });
 }

@@ -285,8 +285,7 @@ const rollBack = operation("POST", "/v1/config/{name}/rollback", () => ({
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: z.strictObject({
     to: z.int().min(1).describe("Revision whose values are published again."),
-    if: z
-      .record(z.string(), z.int().min(1))
+    if: objectOf(z.int().min(1))
       .optional()
       .describe("`revisions` of the state to roll back from. Returns 412 if any key has been added, changed or deleted since."),
   }),

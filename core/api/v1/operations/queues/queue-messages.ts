@@ -7,7 +7,7 @@
  */
 import * as z from "zod";
 import { cancelDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
-import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { STATE, itemPrefix, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import {
   type Peeked,
   delayedMessages,
@@ -18,8 +18,8 @@ import {
 } from "../../../../recipes/queues/queue-state.ts";
 import { keysUnder, readOf } from "../../../../recipes/requests.ts";
 import { afterWrite } from "../../../../recipes/retry.ts";
-import { type QuorateError, errAbsent, errPreconditionFailed } from "../../../../errors.ts";
-import type { RangeRequest } from "../../../../store/command.ts";
+import { errAbsent } from "../../../../errors.ts";
+import { writtenAt } from "../../../../replica/read-keys.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../../local-store/member-store.ts";
 import { recordStart, stepOf } from "../../idempotency/start-revision.ts";
@@ -27,6 +27,8 @@ import { idempotencyKey } from "../../framework/conditions.ts";
 import { PAGE_BYTES_MAX, nameParam } from "../../framework/fields.ts";
 import { countedJson } from "../../framework/lazy-lists.ts";
 import { type Call, operation } from "../../framework/operation.ts";
+import { type Counted, purgeCounted, selectCounted } from "./counted-dead-letters.ts";
+import { reopeningRuns } from "./listed-runs.ts";
 import { bodyBytes } from "./queue-replies.ts";
 import { countRetries, listRetries, releaseRetries } from "./waiting-retries.ts";
 import { removeError, removeStaleErrors, withErrors } from "../../../../leader/message-errors.ts";
@@ -79,6 +81,12 @@ const pageQuery = limitQuery.extend({
 const failedOut = peekedOut.extend({
   error: z.string().optional().describe("Last error of a pushed message. Only for those who manage the queue."),
 });
+const deadOut = failedOut.extend({
+  failedAtMs: z
+    .int()
+    .optional()
+    .describe("When it became a dead letter, in milliseconds since 1970. Missing once that history is compacted."),
+});
 const delayedOut = failedOut
   .omit({ reason: true })
   .extend({ dueAtMs: z.int().describe("When it becomes visible, in milliseconds since 1970.") });
@@ -102,12 +110,18 @@ const dead = operation("GET", `${PATH}/dead`, () => ({
   summary: "Returns the dead letters.",
   params,
   query: pageQuery,
-  replies: { 200: { description: "Dead letters.", schema: z.array(failedOut) } },
+  replies: { 200: { description: "Dead letters.", schema: z.array(deadOut) } },
   handle: (call) => {
     const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true, after: call.query.after });
-    return listWithErrors(call, read);
+    return listWithErrors(call, async () => (await read()).map((one) => ({ ...one, failedAtMs: failedAt(call, one.id) })));
   },
 }));
+
+function failedAt({ services: { member }, params }: MessageCall, id: string): number | undefined {
+  const keys = keysUnder(queueKey(params.name, STATE.dead + itemPrefix(id)));
+  const [kv] = member.store.range(readOf(keys, { limit: 1, keysOnly: true, skipCount: true })).kvs;
+  return kv && writtenAt(member.store, kv.modRevision);
+}
 
 const flight = operation("GET", `${PATH}/flight`, () => ({
   group: GROUPS.queues,
@@ -183,13 +197,14 @@ const retryOne = operation("POST", `${PATH}/retries/{id}/run`, () => ({
 const seenNumber = z.coerce.number().pipe(z.int().min(0)).optional();
 const seenQuery = z
   .object({
-    count: seenNumber.describe("`dead` of the queue's state. Returns 412, and changes nothing, unless the same letters are still dead."),
+    count: seenNumber.describe("`dead` of the queue's state. Only the dead letters that it has counted are affected, and not later ones."),
     revision: seenNumber.describe("`revision` of that state."),
   })
   .refine(({ count, revision }) => (count === undefined) === (revision === undefined), "count and revision must be given together");
 
-/** The dead letters that the caller has seen. A number alone would miss one that has taken the place of another. */
-type Seen = z.output<typeof seenQuery>;
+/** undefined: the request is for all dead letters. */
+const countedIn = ({ count, revision }: z.output<typeof seenQuery>): Counted | undefined =>
+  count === undefined || revision === undefined ? undefined : { count, revision };
 
 type MessageCall = Call<{ name: string; id?: string }>;
 
@@ -198,27 +213,13 @@ async function firstRevision({ params: { name }, store, once }: MessageCall): Pr
   return once === undefined ? 0 : (await recordStart(store, once, queueKey(name, STATE.dead))).revision;
 }
 
-/** @returns a revision at which the queue has the dead letters that were seen @throws QuorateError preconditionFailed, compacted */
-async function revisionAsSeen(call: MessageCall, seen: Seen): Promise<number> {
-  const all = keysUnder(queueKey(call.params.name, STATE.dead));
-  const read = (more: Partial<RangeRequest>) => call.context.store.range(readOf(all, more), { signal: call.signal });
-  const changed = (how: string): QuorateError => errPreconditionFailed(`nothing was changed, because ${how}`, 0);
-  const first = await firstRevision(call);
-  const { count, revision } = await read({ revision: first, countOnly: true });
-  if (count !== seen.count) throw changed(`the number of dead letters is now ${count} instead of ${seen.count}`);
-  // The state also counts messages whose last delivery has timed out, which are moved only later.
-  const movedLater = Math.max(0, count - (await read({ revision: seen.revision!, countOnly: true })).count);
-  const asOf = first || revision;
-  const { kvs } = await read({ revision: asOf, minModRevision: seen.revision! + 1, keysOnly: true, limit: movedLater + 1 });
-  if (kvs.length > movedLater) throw changed("other dead letters have taken the place of some");
-  return asOf;
-}
-
 /** @returns the number of messages. A repeat counts those that were dead at the first delivery */
-function redrive(call: MessageCall, seen: Seen = {}): Promise<number> {
+async function redrive(call: MessageCall, counted?: Counted): Promise<number> {
   const { params, context, signal } = call;
-  const asOf = (): Promise<number> => (seen.count === undefined ? firstRevision(call) : revisionAsSeen(call, seen));
-  return redriveDead(context, params.name, { id: params.id, asOf, signal });
+  const only = counted && (await selectCounted(call, counted));
+  return reopeningRuns(call, params.name, () =>
+    redriveDead(context, params.name, { id: params.id, asOf: () => firstRevision(call), only, signal }),
+  );
 }
 
 const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
@@ -229,7 +230,7 @@ const redriveAll = operation("POST", `${PATH}/dead/redrive`, () => ({
   query: seenQuery,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 200: { description: "Number of messages.", schema: countOut } },
-  handle: async (call) => json(200, { count: await redrive(call, call.query) }),
+  handle: async (call) => json(200, { count: await redrive(call, countedIn(call.query)) }),
 }));
 
 const redriveOne = operation("POST", `${PATH}/dead/{id}/redrive`, () => ({
@@ -258,10 +259,9 @@ const purge = operation("DELETE", `${PATH}/dead`, () => ({
   handle: async (call) => {
     const { context, services, once, signal } = call;
     const { name } = call.params;
-    const asOf = call.query.count === undefined ? undefined : () => revisionAsSeen(call, call.query);
-    // The count takes the request's own session.
-    const options: MemberTxnOptions = { signal, session: once && stepOf(once, asOf === undefined ? 0 : 1) };
-    const count = await purgeDead(context, name, options, asOf);
+    const counted = countedIn(call.query);
+    const options: MemberTxnOptions = { signal, session: once && stepOf(once, 0) };
+    const count = await (counted ? purgeCounted(call, counted, () => firstRevision(call)) : purgeDead(context, name, options));
     await afterWrite(() => removeStaleErrors(services, name));
     return json(200, { count });
   },

@@ -3,7 +3,6 @@ import * as z from "zod";
 import { EMPTY } from "../../../../bytes/bytes.ts";
 import { errBadField, errAbsent, errPermissionDenied, isQuorateError } from "../../../../errors.ts";
 import {
-  type ManualRun,
   type Schedule,
   type ScheduleState,
   checkSchedule,
@@ -23,13 +22,12 @@ import { keysUnder, putOp, rangeOp, readOf, txnOf } from "../../../../recipes/re
 import { targetKeys } from "../../../../recipes/push/target-keys.ts";
 import { commit } from "../../../../recipes/retry.ts";
 import { objectIn } from "../../../../recipes/stored.ts";
-import { ROOT } from "../../../../store/auth/auth-store.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { readKey } from "../../../../replica/read-keys.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { durationField, nameParam } from "../../framework/fields.ts";
 import type { Caller } from "../../../../access/caller.ts";
-import { SCHEDULES, couldMisuse, messagesOf } from "../../../../access/schedule-author.ts";
+import { SCHEDULES, messagesOf } from "../../../../access/schedule-author.ts";
 import { keysIn, readableParts } from "../../framework/readable-keys.ts";
 import { lazyKeys } from "../../framework/lazy-lists.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
@@ -39,9 +37,9 @@ import type { V1Services } from "../../framework/services.ts";
 import { scheduleRead } from "../../../../local-store/scheduled-reads.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import { guardedRootContext } from "../../framework/guard-checks.ts";
-import { contextAs } from "../../../../leader/runner-context.ts";
 import { areJobsPaused } from "../../../../leader/restore-keys.ts";
 import { RUN_OUTCOMES, problemOfSchedule, readOutcome } from "../../../../leader/schedule-state.ts";
+import { changeRuns, mayWriteAsRoot } from "./listed-runs.ts";
 import { planTargetOf, targetIn } from "./target-fields.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -72,7 +70,11 @@ const runOut = z.object({
   scheduledAt: z.int().describe("In milliseconds since 1970."),
   at: z.int().describe("When it was sent or left out."),
   id: z.string().nullable().describe("ID of its message, as in dead letters and the attempts of a target; null if it was left out."),
-  outcome: z.enum(RUN_OUTCOMES).describe("`finished`: its message was acknowledged or deleted. `failed`: it became a dead letter."),
+  outcome: z
+    .enum(RUN_OUTCOMES)
+    .describe(
+      "`finished`: its message was acknowledged or deleted. `failed`: it became a dead letter and was not retried, or its job failed after the acknowledgement.",
+    ),
 });
 
 const scheduleOut = z.object({
@@ -217,25 +219,6 @@ const list = operation("GET", "/v1/schedules", () => ({
   },
 }));
 
-/** Whether root may write a schedule on behalf of a caller. It would become the author of one that has none. */
-function mayWriteAsRoot({ member }: V1Services, { name, queue, by }: ScheduleState): boolean {
-  return typeof by === "string" || !couldMisuse(member.store.auth, name, queue);
-}
-
-/** Root lists the run, because the caller may not be allowed to write the schedule, and must not become its author. */
-async function listRun(services: V1Services, name: string, sent: ManualRun): Promise<void> {
-  const root = contextAs(services, ROOT);
-  try {
-    for (;;) {
-      const found = await readSchedule(root, name);
-      if (found === undefined || !mayWriteAsRoot(services, found) || (await recordManualRun(root, found, sent))) return;
-    }
-  } catch (error) {
-    // The message is in the queue, and an error would make the caller send another.
-    if (!isQuorateError(error)) throw error;
-  }
-}
-
 const run = operation("POST", `${PATH}/run`, () => ({
   group: GROUPS.schedules,
   repeat: "note",
@@ -243,12 +226,14 @@ const run = operation("POST", `${PATH}/run`, () => ({
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   replies: { 201: { description: "The message is in the queue.", schema: z.object({ revision: z.int() }) } },
-  handle: async ({ params: { name }, headers, context, services, signal }) => {
+  handle: async (call) => {
+    const { headers, context, services, signal } = call;
+    const { name } = call.params;
     const before = services.member.store.revision;
     const sent = await sendManualRun(context, name, { idempotencyKey: headers["idempotency-key"], signal });
     const { revision } = sent;
     const isRepeat = revision <= before;
-    if (!isRepeat) await listRun(services, name, sent);
+    if (!isRepeat) await changeRuns(call, name, (root, found) => recordManualRun(root, found, sent));
     return json(201, { revision }, revision);
   },
   replay: (_, { revision }) => json(201, { revision }, revision),
