@@ -56,9 +56,6 @@ export class QuorateDirectory {
     );
     // A snapshot contains the cluster ID of its namespace, but not the name. Rows outlast the namespace, as its snapshots do.
     this.#sql.exec("CREATE TABLE IF NOT EXISTS cluster_ids (id TEXT NOT NULL PRIMARY KEY, name TEXT NOT NULL) WITHOUT ROWID");
-    this.#sql.exec("CREATE TABLE IF NOT EXISTS beginning (was_open INTEGER NOT NULL)");
-    // Without this row, a rollback to 0.10 or earlier would allow anonymous access.
-    this.#sql.exec("INSERT INTO beginning (was_open) SELECT 0 WHERE NOT EXISTS (SELECT 1 FROM beginning)");
   }
 
   /**
@@ -94,7 +91,6 @@ export class QuorateDirectory {
     if (env !== undefined) await this.#wakeUps.run((name) => wake(env, name));
   }
 
-  /** @param clusterId null from an object that runs a release before 0.4 */
   #add(name: string, clusterId: string | null): void {
     this.#sql.exec("INSERT OR IGNORE INTO namespaces (name, since) VALUES (?, ?)", name, Date.now());
     if (clusterId !== null) this.#sql.exec("INSERT OR IGNORE INTO cluster_ids (id, name) VALUES (?, ?)", clusterId, name);

@@ -38,7 +38,6 @@ interface Opener {
 }
 
 interface Attachment extends Omit<Opener, "user"> {
-  /** Left out by releases before 0.2. */
   readonly user?: string | undefined;
   readonly watches: readonly PersistedWatch[];
 }

@@ -28,8 +28,6 @@ export function initialData(sql: Sql): InitialData {
   const identity = { clusterId: randomId(), memberId: randomId(), diskId: randomId() };
   const initial = { identity, tokenKey: encodeBase64(fromUint8Array(randomBytes(TOKEN_KEY_BYTES))) };
   writeMetadata(sql, "birth", JSON.stringify(initial));
-  // Without this entry, a rollback to 0.10 or earlier would allow anonymous access.
-  writeMetadata(sql, "closed", "yes");
   return initial;
 }
 
@@ -84,7 +82,6 @@ export function storedLimits(sql: Sql): NamespaceLimits {
 /** Call it in a transaction. */
 export function storeLimits(sql: Sql, limits: NamespaceLimits): void {
   const { quotaBytes, ...others } = limits;
-  // Releases before 0.3 read the quota from a row of its own.
   if (quotaBytes === null) removeMetadata(sql, "quota");
   else writeMetadata(sql, "quota", String(quotaBytes));
   writeMetadata(sql, "limits", JSON.stringify(others));

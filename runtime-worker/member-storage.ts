@@ -82,7 +82,7 @@ export class MemberStorage {
 }
 
 /**
- * A new namespace starts at the newest state-machine version, because no release before 0.3 can open its tables anyway.
+ * A new namespace starts at the newest state-machine version, like a new cluster.
  * @param revision at which it starts, if its name was used before
  */
 function openState(db: ClosableDatabase, revision: number | undefined): SqlStateStorage {

@@ -1,7 +1,7 @@
 /**
  * Restores the versions of a snapshot row by row into staging tables, so that neither memory nor transaction size limits a restore. After
- * verification, the staging tables replace the live ones atomically. They have the row format, which releases before 0.3 can read during an
- * upgrade hold, and which is migrated like any other afterwards.
+ * verification, the staging tables replace the live ones atomically. They have the row format, which is
+ * migrated like any other afterwards.
  */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { errMalformed } from "../../core/bytes/msgpack.ts";

@@ -1,6 +1,6 @@
 /**
- * The row format of releases before 0.3, in which each entry is a row of its section's table. It is used during the upgrade hold, so that
- * those releases can still open the object, and for the part of the state that is not migrated yet.
+ * The row format of releases before 0.3, in which each entry is a row of its section's table. It is used
+ * for the part of the state that is not migrated yet.
  */
 import { type Bytes, EMPTY } from "../../core/bytes/bytes.ts";
 import {

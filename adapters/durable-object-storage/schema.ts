@@ -70,7 +70,7 @@ export function dropRowTables(sql: SqlDatabase): void {
   removeMetadata(sql, "totals");
 }
 
-/** Creates the tables of the paged format, without entries. From now on, releases before 0.3 refuse the object. */
+/** Creates the tables of the paged format, without entries. */
 export function createPageTables(sql: SqlDatabase): void {
   for (const table of PAGE_TABLES) sql.exec(table);
   sql.exec("INSERT INTO pages (start, entries, bytes, body) VALUES (CAST(? AS BLOB), 0, 0, x'')", FIRST_KEY);

@@ -165,7 +165,7 @@ export class Tables {
     }
   }
 
-  /** Whether releases before 0.3 already refuse the tables. */
+  /** Whether the tables of the paged format exist. */
   get hasPagedFormat(): boolean {
     return this.#hasPagedFormat;
   }
@@ -175,7 +175,7 @@ export class Tables {
     return this.#boundary !== END_KEY;
   }
 
-  /** Moves the next entries from rows to pages, in one transaction. After the first step, releases before 0.3 refuse the tables. */
+  /** Moves the next entries from rows to pages, in one transaction. */
   migrateStep(entriesMax = STEP_ENTRIES): void {
     this.#checkOpen();
     if (!this.hasRows) return;

@@ -11,7 +11,7 @@ const starts = z.optional(
   z.array(z.object({ boot: z.int().check(z.nonnegative()), id: z.int().check(z.nonnegative()) })).check(z.maxLength(64)),
 );
 
-/** The revision of the protocol between members. Releases up to 0.10 send none: see release-check.ts. */
+/** The revision of the protocol between members. A peer with a lower one, or with none, is refused. */
 export const PROTOCOL = 2;
 
 /**

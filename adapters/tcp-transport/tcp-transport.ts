@@ -23,6 +23,7 @@ import type {
   TransportHost,
   TransportStats,
 } from "../../core/replica/transport-port.ts";
+import { describeTooOld } from "../../core/replica/cluster/oldest-peer.ts";
 import { LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import { type CallResponse, Calls, encodeError, errNotSent } from "./calls.ts";
 import { ANY_MEMBER, Dialler, ConnectionRefusedError, type Self, NON_MEMBER } from "./dialler.ts";
@@ -31,7 +32,6 @@ import { HANDSHAKE_MS_MAX, HELLO_BYTES_MAX, Hello, PROTOCOL, type Welcome } from
 import { Link, type LinkEvents, type PeerTraffic, noTraffic, SILENT_MS_MAX } from "./link.ts";
 import { Listener, type RefusedConnection } from "./listener.ts";
 import type { PeerTls } from "./peer-tls.ts";
-import { ReleaseCheck } from "./release-check.ts";
 import { SNAPSHOT_STALL_MS, receiveSnapshot, sendSnapshot } from "./snapshot-stream.ts";
 
 /**
@@ -94,7 +94,7 @@ interface Peer {
 }
 
 /** The identity that a peer claims in its first frame. */
-type Claimed = Pick<Welcome, "id" | "boot" | "diskId" | "rules" | "starts" | "amnesiac">;
+type Claimed = Pick<Welcome, "id" | "boot" | "diskId" | "rules" | "protocol" | "starts" | "amnesiac">;
 
 function claimOf({ id, boot, diskId = "0", rules, starts, amnesiac }: Claimed): PeerClaim {
   return { id, boot, diskId, rules, starts, amnesiac };
@@ -119,7 +119,6 @@ export class TcpTransport implements Transport {
    */
   readonly #callers = new Map<NodeId, { readonly link: Link; readonly calls: Calls; readonly address: PeerAddress }>();
   readonly #stopping = new AbortController();
-  readonly #releases = new ReleaseCheck();
   readonly #listener: Listener;
   readonly #dialler: Dialler;
   #host: TransportHost | null = null;
@@ -139,7 +138,7 @@ export class TcpTransport implements Transport {
       self: () => this.#self(),
       urls,
       ...(tls && { tls }),
-      admit: (peer) => this.#admit(claimOf(peer)),
+      admit: (peer) => this.#admitHandshake(peer),
       onRejected: (...refused) => this.#host?.refusedByPeer(...refused),
       onRefused,
     });
@@ -297,7 +296,6 @@ export class TcpTransport implements Transport {
               { purpose: "messages" },
               (link) => {
                 link.countIn(peer.traffic);
-                if (welcome.protocol === undefined) void this.#releases.check(link, peer.calls, claimOf(welcome));
                 return {
                   value: (value) => this.#received(link, peer.address.id, value, peer.calls),
                   closed: (error) => {
@@ -400,14 +398,12 @@ export class TcpTransport implements Transport {
         from = hello.data.from;
         link.countIn(this.#trafficWith(from));
         calls = new Calls(from);
-        const claim = claimOf({ ...hello.data, id: from });
-        this.#accepted.set(socket, claim);
+        this.#accepted.set(socket, claimOf({ ...hello.data, id: from }));
         if (hello.data.purpose === "messages") {
           this.#callers.set(from, { link, calls, address: { id: from, urls: hello.data.urls ?? [] } });
           this.#peers.get(from)?.retry();
         }
         this.#welcome(link, hello.data);
-        if (hello.data.purpose === "messages" && hello.data.protocol === undefined) void this.#releases.check(link, calls, claim);
       },
       closed: (error) => {
         clearTimeout(timer);
@@ -428,7 +424,13 @@ export class TcpTransport implements Transport {
     if (this.#options.clusterId() === NON_MEMBER.clusterId) return { kind: "stranger", message: "it has no data and is waiting to join" };
     if (hello.clusterId !== this.#options.clusterId()) return { kind: "stranger", message: "the cluster ID does not match" };
     if (hello.to !== this.#options.id()) return { kind: "stranger", message: "the member ID does not match" };
-    return this.#admit(claimOf({ ...hello, id: hello.from }));
+    return this.#admitHandshake({ ...hello, id: hello.from });
+  }
+
+  #admitHandshake(peer: Claimed): PeerRefusal | null {
+    // A `stranger` keeps running. Any other refusal would let one upgraded member stop the rest of its cluster.
+    if ((peer.protocol ?? 0) < PROTOCOL) return { kind: "stranger", message: describeTooOld(hexId(peer.id)) };
+    return this.#admit(claimOf(peer));
   }
 
   #admit(claim: PeerClaim): PeerRefusal | null {
@@ -438,7 +440,7 @@ export class TcpTransport implements Transport {
         message: `another process is running as member ${hexId(claim.id)}, from the disk of which this one is a copy`,
       };
     }
-    return this.#host?.admit(claim) ?? this.#releases.refusalOf(claim);
+    return this.#host?.admit(claim) ?? null;
   }
 
   /** Whether another process is connected as the same member. */
@@ -467,12 +469,10 @@ export class TcpTransport implements Transport {
   #received(link: Link, from: NodeId, value: unknown, calls: Calls): void {
     const frame = value as Incoming | null;
     if (typeof frame !== "object" || frame === null) throw new FrameError("frame is neither a message nor a call");
-    if ("m" in frame) this.#releases.whenPassed(link, () => this.#message(from, frame.m));
+    if ("m" in frame) this.#message(from, frame.m);
     else if ("re" in frame && typeof frame.re === "number" && isError(frame.error)) calls.onResponse(frame);
-    else if ("call" in frame && typeof frame.q === "number") {
-      const re = frame.q;
-      this.#releases.whenPassed(link, () => this.#answer(link, from, re, frame.call));
-    } else throw new FrameError("frame is neither a message nor a call");
+    else if ("call" in frame && typeof frame.q === "number") this.#answer(link, from, frame.q, frame.call);
+    else throw new FrameError("frame is neither a message nor a call");
   }
 
   #answer(link: Link, from: NodeId, re: number, call: unknown): void {

@@ -25,7 +25,7 @@ export interface StoredResponse {
   readonly body: string | null;
 }
 
-/** The value of a record, in JSON. All releases since 0.2 read and write the same keys. */
+/** The value of a record, in JSON. It is a stored format. */
 export interface Stored extends Fingerprint {
   /** Differs for each claim. */
   readonly by: string;

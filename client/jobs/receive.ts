@@ -44,7 +44,7 @@ export async function receiveJob(connection: JobsConnection, jobs: ServedJobs, r
       },
     };
     const run = runJob(connection, definition, context, message.value);
-    // A target that 0.4 has declared lacks the limit until the next sync.
+    // A stored target without the protocol lacks the limit too, until the next sync.
     const isLast = !wantsReport(request) && message.deliveries >= (definition.target.maxAttempts ?? Infinity);
     return await respondToRun(q.host, request, isLast ? run.then(withoutRetry) : run, (error) => connection.report(error, queue));
   } catch (error) {

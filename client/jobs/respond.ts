@@ -29,7 +29,7 @@ interface WithHeaders {
   readonly headers: Pick<Headers, "get">;
 }
 
-/** Whether the store reads reports. For a target that 0.4 has declared, it reads only the status and the headers. */
+/** Whether the store reads reports. For a target without `protocol`, it reads only the status and the headers. */
 export const wantsReport = ({ headers }: WithHeaders): boolean => headers.get(PROTOCOL_HEADER) === "jobs";
 const serialize = (id: string | null, { status: _, ...report }: Result): string => JSON.stringify({ id, ...report });
 

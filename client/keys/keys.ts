@@ -337,8 +337,8 @@ export class Keys<T, In = T> {
   async #write(key: string, operation: Operation, { ifRevision, ack, ...options }: WriteOptions) {
     const at = this.#one(key);
     const compare = ifRevision === undefined ? [] : [modifiedAt(at.key, ifRevision)];
-    // Without the value, the result is small enough to be stored for a retry. With the caller's idempotency key, the request must match
-    // that of clients of 0.10. A plain write has no conflict to report, and so needs no permission to read.
+    // Without the value, the result is small enough to be stored for a retry. With the caller's idempotency key, the request is
+    // fingerprinted, so its form must not change. A plain write has no conflict to report, and so needs no permission to read.
     const readBack = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
     const isPlain = compare.length === 0 && !ack && options.idempotencyKey === undefined;
     const request = txnOf(compare, [operation], isPlain ? [] : [readBack]);

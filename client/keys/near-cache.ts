@@ -184,7 +184,7 @@ export class NearCache<T> implements AsyncDisposable {
 
   async #load(): Promise<void> {
     const saved = await this.#options.storage?.load(this.#name);
-    // Another store or namespace may have keys with the same prefix. Releases before 0.11 saved no addresses.
+    // Another store or namespace may have keys with the same prefix. A copy without addresses may be of any.
     if (!saved?.urls?.some((url) => this.#urls.includes(url))) return;
     const entries = new Map<string, Entry<T>>();
     const { decode } = this.#keys.at("");

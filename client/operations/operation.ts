@@ -2,7 +2,7 @@
  * Server-side operations: the store runs a whole recipe step, such as waiting for a lock and acquiring it, in one request. This saves the
  * round trips between its reads and writes.
  *
- * etcd cannot do this, so `etcdWire()` brings a table of the same recipes, which then run in the client and take several requests.
+ * etcd cannot do this, so `etcdWire()` brings a table of those recipes that it supports, which then run in the client and take several requests.
  */
 import { errAcquireTimeout, errUnsupported } from "../../core/errors.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
@@ -27,10 +27,11 @@ export function operationStore({ store }: RecipeContext): OperationStore | undef
   return recipes || !call ? undefined : (store as unknown as OperationStore);
 }
 
-/** Returns the store, for a feature that cannot run in the client. @throws QuorateError `unsupported` unless it is a store over HTTP */
-export function serverOf({ store }: RecipeContext, feature: string): OperationStore {
-  if (!(store as StoreExtensions).call) throw errUnsupported(`${feature} needs a Quorate server`);
-  return store as unknown as OperationStore;
+/** Returns the store, for a feature that cannot run in the client. @throws QuorateError `unsupported` unless it uses the v1 API */
+export function serverOf(context: RecipeContext, feature: string): OperationStore {
+  const store = operationStore(context);
+  if (store === undefined) throw errUnsupported(`${feature} needs the v1 API of Quorate`);
+  return store;
 }
 
 /**
@@ -46,7 +47,6 @@ export async function runOperation<Name extends keyof LocalRecipes>(
   const [context] = args;
   const recipe: unknown = (context.store as StoreExtensions).recipes?.[name];
   if (recipe) return (recipe as (...all: typeof args) => Promise<ResultOf<Name>>)(...args);
-  // `etcdWire()` omits the recipes that need `append`, which etcd lacks. So these are sent too: Quorate runs them, and etcd rejects them.
   return request(serverOf(context, name));
 }
 

@@ -37,7 +37,7 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore,
       } catch (error) {
         if (!isReason(error, "staleHolder")) throw error;
         if (isRetry) return true;
-        // The store has no record of the request, for example during an upgrade. If the hold ended after the request was sent, a proxy has
+        // The store has no record of the request, for example because it has no request ID. If the hold ended after the request was sent, a proxy has
         // duplicated the request. The store counts whole milliseconds.
         return Number(error.details["endedMs"]) <= Math.ceil(host.monotonicMs() - sentMs);
       }

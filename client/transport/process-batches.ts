@@ -59,7 +59,7 @@ interface ReplyMessage {
 
 /** The batches of all clients with the same `fetch` and clock. */
 export interface ProcessBatches {
-  /** Notes whether an endpoint offers batches. Behind a load balancer, that can change with each response during an upgrade. */
+  /** Notes whether an endpoint offers batches. Behind a load balancer, that can change with each response. */
   learn(url: string, headers: Pick<Headers, "has">): void;
   /** Whether a call to these endpoints would be batched now. If not, the next one in this iteration of the event loop can be. */
   expect(endpoints: readonly Pick<Attempt, "url">[]): boolean;

@@ -1,6 +1,6 @@
 /**
- * Records who has obtained the tokens that act as another user. The IDs of an owner's tokens begin with the same tag, so their format is
- * one that releases before 0.5 read, and the ID that a job has stored is enough to stop it. A revoked tag is never used again.
+ * Records who has obtained the tokens that act as another user. The IDs of an owner's tokens begin with the same tag, so
+ * the ID that a job has stored is enough to stop it. A revoked tag is never used again.
  *
  *     /quorate/tokens/revoked/users/:owner:<tag>    `Generations` with `owner`; `revokedBelow` is 1 once the tag is revoked
  *

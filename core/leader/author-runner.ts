@@ -4,8 +4,8 @@
  * - A revoked token is marked, because its entry in the revocation list expires and the declaration does not.
  * - An expiry that a release before 0.4 has recorded is removed, unless it has passed: what has stopped stays stopped.
  *
- * A request that revokes a token marks it before it replies. The runner covers a request that fails halfway or is served by a release
- * before 0.4, and a declaration that is written at the same time.
+ * A request that revokes a token marks it before it replies. The runner covers a request that fails halfway, and a
+ * declaration that is written at the same time.
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import { isReason } from "../errors.ts";
@@ -165,7 +165,7 @@ class AuthorUpdater {
     if (revoked === true) return undefined;
     if (typeof id === "string" && (this.#revoked.has(id + derivation) || isTokenRevoked(member.store, { ...token, id }, by))) {
       this.#revoked.add(id + derivation);
-      return { ...token, revoked: true, exp: 0 }; // releases before 0.4 only know `exp`
+      return { ...token, revoked: true };
     }
     return exp !== undefined && wallMs() < exp * 1_000 ? { ...token, exp: undefined } : undefined;
   }

@@ -110,7 +110,7 @@ export class RetirementRunner extends Runner {
   async #isEndedByAny(retirement: KeyValue): Promise<boolean> {
     if (this.isIdle(retirement)) return false;
     const segment = segmentOfRetirement(retirement.key);
-    // It may have come and expired while a release before 0.10 was leading.
+    // It may have come and expired before a leader saw it.
     const expired = parseRecord(readKey(this.#services.member.store, recordKey(segment)))?.instances ?? [];
     if (expired.some(({ incarnation }) => incarnation > retirement.modRevision)) return true;
     return (await countInstances(this.#services, segment, (instance) => isEndedBy(retirement, instance), 1)) > 0;

@@ -199,7 +199,7 @@ export class ScheduleRunner extends Runner {
     const services = this.#services;
     const isCurrent = (): boolean => !hasRevokedToken(services, schedule);
     if (!isCurrent()) throw errTokenRevoked();
-    // Written before authentication was enabled, or by a member of a release before 0.2.
+    // Written before authentication was enabled, or stored without an author.
     if (by === undefined && couldMisuse(services.member.store.auth, name, queue)) throw errPermissionDenied();
     // Each run rewrites the schedule, which records the token of its writer.
     if (token !== undefined) return contextAs(services, by ?? ROOT, { tokenId: token.id, derivation: token.derivation, isCurrent });

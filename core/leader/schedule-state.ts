@@ -52,7 +52,7 @@ function searchQueue(store: StoreView, queue: string): QueueSearch {
     const pages = [STATE.delayed, STATE.inFlight].map((state) =>
       store.range(readOf(keysUnder(queueKey(queue, state)), { limit: SEARCHED_MAX, keysOnly: true, skipCount: true })),
     );
-    // A release before 0.4 may have moved a message, so that it is no longer marked as scheduled.
+    // A stored message may have lost its mark as scheduled, so all are searched.
     const found = pages.flatMap(({ kvs }) => kvs);
     const target = targetIn(queue, store.range(readOf(targetKeys(queue))).kvs);
     const failures = target === undefined ? [] : readFailures(store, target);

@@ -113,7 +113,7 @@ export function scanServices(services: LeaderServices): Promise<ServiceScan> {
     const registered = await scanInstances(services);
     const records = await readExpiries(services);
     const retired = new Set<Bytes>();
-    // A leader of a release before 0.10 does not end retirements.
+    // The leader may not have ended a retirement yet.
     for (const [segment, { modRevision }] of await readStatements(services, RETIREMENTS)) {
       const [present, expired] = [registered.get(segment) ?? [], records.get(segment)?.instances ?? []];
       const hasReturned = present.some(isUsable) || [...present, ...expired].some(({ incarnation }) => incarnation > modRevision);

@@ -1,6 +1,6 @@
 /**
  * What an operator has said of a service. Like the records of expired instances, these keys are not under the prefix of the services, so
- * that lists, their ETags and their watchers do not notice them. Releases before 0.10 keep them as ordinary keys.
+ * that lists, their ETags and their watchers do not notice them.
  *
  *     /quorate/required-services/<name>   {min}
  *     /quorate/retired-services/<name>    empty; deleted when an instance registers (retirement-runner.ts)

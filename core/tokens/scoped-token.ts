@@ -153,7 +153,7 @@ function split(token: string): { blocks: string[]; signature: Bytes } {
 }
 
 /**
- * Two holders with the same restriction must not get the same token, or either could revoke the other's. Members of releases before 0.7
+ * Two holders with the same restriction must not get the same token, or either could revoke the other's. Members
  * refuse a block with an unknown field, but JSON may end with whitespace.
  */
 function randomWhitespace(): string {

@@ -19,7 +19,7 @@ export interface BackupName {
   /** In hexadecimal digits, as is the series. */
   readonly cluster: string;
   readonly series: string;
-  /** Of the default store. A leader of 0.10 would take a higher one for a loss of data, and begin another series. */
+  /** Of the default store. */
   readonly revision: number;
   /** The `revision` of the state from which the cluster was created, unless it was restored before 0.11. */
   readonly restoredFrom?: number | undefined;

@@ -1,7 +1,7 @@
 /** Keeps a member from joining with settings that would stop work which the cluster does. */
 import type { IncidentReport } from "../../core/health/incident-report.ts";
 import { QuorateError } from "../../core/errors.ts";
-import { UPGRADE_STEP } from "../../core/replica/cluster/member-facts.ts";
+import { describeTooOld, isTooOld } from "../../core/replica/cluster/oldest-peer.ts";
 import { ESSENTIAL_SETTINGS, type SharedSettings } from "../../core/replica/cluster/shared-settings.ts";
 import type { Cluster } from "../connection/cluster.ts";
 import type { Settings } from "../config/settings.ts";
@@ -14,8 +14,8 @@ import type { Logger } from "../observability/logger.ts";
  */
 export async function checkJoinSettings(cluster: Cluster, settings: Settings, logger: Logger): Promise<void> {
   const { members } = await cluster.v1<IncidentReport>("GET", "/v1/incident?brief");
-  const old = members.find(({ version }) => /^0\.\d\./.test(version ?? ""));
-  if (old !== undefined) throw errJoinRefused(`member ${old.name} runs a release before 0.10: ${UPGRADE_STEP}`);
+  const old = members.find(({ version }) => isTooOld(version ?? ""));
+  if (old !== undefined) throw errJoinRefused(describeTooOld(old.name));
   const others = members.map((member) => member.settings).filter((one) => one !== undefined);
   if (others.length === 0) return logger.warn("this member's settings were not compared with the cluster's, which does not report them");
   const lacking = lackingSettings(sharedSettingsOf(settings), others);

@@ -24,7 +24,7 @@ const query = (respond: () => unknown, id = "2") =>
 
 test("a member reports its own status, with its free disk space", async () => {
   const facts = await query(() => expect.unreachable(), "1");
-  expect(facts).toMatchObject({ ...STATUS, version: "1.2.3", slowestWriteMs: 2, aheadMs: 0, fingerprintsHeaders: true });
+  expect(facts).toMatchObject({ ...STATUS, version: "1.2.3", slowestWriteMs: 2, aheadMs: 0 });
   expect(facts!.freeBytes).toBeGreaterThan(0);
 });
 

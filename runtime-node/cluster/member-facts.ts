@@ -35,9 +35,6 @@ export async function ownFacts({ clock, version, directory, slowestWriteMs, stat
     certificates: certificates?.() ?? [],
     slowestWriteMs: Math.round(slowestWriteMs()),
     clockMs: clock.wallMs(),
-    fingerprintsHeaders: true,
-    forwardsRequests: true,
-    readsRecordOwners: true,
   };
 }
 

@@ -95,12 +95,4 @@ describe("a member with data", () => {
   test("is not replaced by an empty one", () => {
     expect(() => read(STRICT)).toThrow(/data-dir is volume, but there is data in .*quorate.data/);
   });
-
-  test("stops if 0.10 has let it ignore settings, even if the file leads to other data", () => {
-    addMember("volume");
-    writeFileSync(`${USUAL}/ignored-settings`, "data-dir\nforce-new-cluster\n");
-    expect(() => read(STRICT)).toThrow(/ignored data-dir, force-new-cluster, .* delete .*ignored-settings/);
-    writeFileSync(`${USUAL}/ignored-settings`, "");
-    expect(read("name: a").settings.name).toBe("a");
-  });
 });

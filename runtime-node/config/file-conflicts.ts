@@ -22,7 +22,7 @@ function resolveOne<Name extends SettingName>(inputs: SettingInputs, name: Name)
   }
 }
 
-export const directoryOf = (inputs: SettingInputs): string | undefined => resolveOne(inputs, "data-dir")?.settings["data-dir"];
+const directoryOf = (inputs: SettingInputs): string | undefined => resolveOne(inputs, "data-dir")?.settings["data-dir"];
 
 const sourceOf = (inputs: SettingInputs, name: SettingName): string | undefined => resolveOne(inputs, name)?.sources.get(name);
 

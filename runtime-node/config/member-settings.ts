@@ -3,8 +3,7 @@ import { type Command, Option } from "commander";
 import type { readConfigFile } from "./config-file.ts";
 import { type SettingInputs, readVariable } from "./config.ts";
 import { ETCD_ONLY_FLAGS } from "./etcd-flags.ts";
-import { checkEtcdFile, checkOwnFile, directoryOf } from "./file-conflicts.ts";
-import { refuseIgnoredSettings } from "./ignored-settings.ts";
+import { checkEtcdFile, checkOwnFile } from "./file-conflicts.ts";
 import { withoutQuotes } from "./quotes.ts";
 import { SETTING_NAMES } from "./settings.ts";
 import { checkUnknownVariables } from "./unknown-variables.ts";
@@ -57,8 +56,5 @@ export function startInputsOf(...args: Parameters<typeof inputsOf>): SettingInpu
   const inputs = inputsOf(...args);
   const hasOwnFile = inputs.file !== undefined && inputs.file.overridesEtcdVariables !== true;
   if (hasOwnFile) checkOwnFile(inputs);
-  // The ignored setting may be the data directory in `ETCD_CONFIG_FILE`.
-  const directory = directoryOf(hasOwnFile ? inputs : { ...inputs, file: undefined });
-  if (directory !== undefined) refuseIgnoredSettings(directory);
   return inputs;
 }

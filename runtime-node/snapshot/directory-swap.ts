@@ -15,7 +15,7 @@ import { ConfigError } from "../config/config-error.ts";
 
 /** An empty file. A member that has it was restored for a drill, and writes no scheduled backups. */
 export const DRILL_FILE = "restored-for-drill";
-/** Left by releases 0.9 and 0.10, and usually empty; see config/ignored-settings.ts. */
+/** Left by releases 0.9 and 0.10. It is not read, but does not count as a foreign file. */
 export const IGNORED_SETTINGS_FILE = "ignored-settings";
 /** See backup/backup-record.ts. */
 export const BACKUP_RECORD_FILE = "last-backup.json";

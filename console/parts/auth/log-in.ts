@@ -5,7 +5,6 @@
 import { decodeBase64, encodeBase64 } from "../../../core/bytes/base64.ts";
 import { EMPTY } from "../../../core/bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../core/bytes/utf8.ts";
-import { isQuorateError } from "../../../core/errors.ts";
 import { v3Write, isLeaderless, send } from "../../api.ts";
 import { STORE } from "../../base.ts";
 import { hasPassword, token } from "../../state.ts";
@@ -26,13 +25,7 @@ export async function logIn(name: string, password: string): Promise<string> {
 
 async function tokenFor(name: string, password: string): Promise<string> {
   const { token: login } = await send<{ readonly token: string }>(v3Write("auth/authenticate", { name, password }));
-  try {
-    return (await send<{ readonly token: string }>({ method: "POST", path: "/v1/sessions", token: login, repeatable: true })).token;
-  } catch (error) {
-    // During a rolling upgrade, only the login works on every member.
-    if (isQuorateError(error) && (error.reason === "unsupported" || error.code === "notFound")) return login;
-    throw error;
-  }
+  return (await send<{ readonly token: string }>({ method: "POST", path: "/v1/sessions", token: login, repeatable: true })).token;
 }
 
 /** The health check reports a missing leader immediately. Other errors surface in the token request. */

@@ -39,7 +39,7 @@ async function list<T>(kind: string, signal?: AbortSignal): Promise<readonly T[]
   }
 }
 
-/** The targets that an SDK before 0.5 has declared have no protocol. */
+/** A stored target has no protocol if its app has not synced since the protocol was introduced. */
 const isJob = ({ protocol, queue }: TargetState): boolean => protocol === "jobs" || queue.startsWith(DEFAULT_PREFIX);
 
 /** The push targets of jobs. @throws QuorateError */

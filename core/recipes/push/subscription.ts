@@ -66,7 +66,7 @@ export interface Cursor extends Position {
 export interface Checkpoint {
   readonly revision: number;
   readonly behind: ReadonlyMap<string, number>;
-  /** A leader of a release before 0.4 ignores subscriptions to dead letters, so its checkpoint must not move their cursors. */
+  /** Missing from a checkpoint of a release before 0.4, which must not move the cursors of subscriptions to dead letters. */
   readonly coversDead?: boolean;
 }
 

@@ -9,7 +9,7 @@
  *     /quorate/queues/<name>/target-health   exists while it fails or is throttled
  *     /quorate/queues/<name>/pushed/<slot>   recent successful attempts
  *     /quorate/push-failures/<name>/<slot>   recent failed attempts, with their responses; no verb includes them
- *     /quorate/push-failures/<name>:<id>     the last error of a message, as text; releases before 0.5 also treat this prefix as secret
+ *     /quorate/push-failures/<name>:<id>     the last error of a message, as text
  *     /quorate/targets/<name>                the signing secrets, the headers, and the query of the address
  *
  * The secrets are outside of the queue's prefix, so that permission to use the queue does not include them. Their keys also serve as the

@@ -18,9 +18,8 @@ import { timestampMs } from "../timestamps.ts";
 /** For how long a replaced secret still signs, by default. */
 export const KEEP_MS = 86_400_000;
 
-/** Releases before 0.4 would push without the credentials, and accept no longer timeout. This `problem` stops them, and is ignored here. */
+/** Releases 0.4 to 0.11 have stored this `problem`, and `longTimeoutMs`, to keep earlier ones from pushing. It is ignored. */
 const NEEDS_UPGRADE = "its headers, query or timeout need a newer release: upgrade this member, or declare it again";
-const EARLIER_TIMEOUT_MS_MAX = 300_000;
 
 /** The value of `secretsKey`. */
 export interface TargetSecrets extends Secrets {
@@ -60,15 +59,7 @@ export const jsonValue = (value: unknown): Bytes => utf8Encode(JSON.stringify(va
 
 /** The value of `targetKey`. */
 export function targetValue({ settings, hasAccess, author, nonce, problem }: TargetState): Bytes {
-  const isLong = settings.timeoutMs > EARLIER_TIMEOUT_MS_MAX;
-  return jsonValue({
-    ...settings,
-    ...(isLong && { timeoutMs: EARLIER_TIMEOUT_MS_MAX, longTimeoutMs: settings.timeoutMs }),
-    ...(hasAccess && { hasAccess }),
-    nonce,
-    problem: problem ?? (isLong || hasAccess ? NEEDS_UPGRADE : null),
-    ...author,
-  });
+  return jsonValue({ ...settings, ...(hasAccess && { hasAccess }), nonce, problem, ...author });
 }
 
 /** @param kvs of `targetKeys` @returns undefined if there is no target, or if another program wrote something else to its key */

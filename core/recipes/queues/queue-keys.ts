@@ -11,12 +11,12 @@
  *     cfg, condition                          the settings and the condition, as JSON
  *     len                                     empty; written with each addition to a queue that has a maximum length
  *
- * A message of a group that waits for a retry stays in `f/`, with the due time as its deadline and without a receipt. Every release moves
- * an expired message back and unblocks its group in one transaction, so the order also holds for clients before 0.3 that run this recipe.
+ * A message of a group that waits for a retry stays in `f/`, with the due time as its deadline and without a receipt. One transaction
+ * moves an expired message back and unblocks its group, so the order holds.
  *
  * `<item>` is `<number>[!<put at, ms, base 36>][#<deliveries>][~<group>]`; times are 15 decimal digits of milliseconds since 1970. Messages
  * that are added by hand, as in-order keys of v2 under `i/5`, consist of the number alone. The message of a schedule has its scheduled time as
- * `<put at>`, marked by a leading zero, which releases before 0.4 ignore.
+ * `<put at>`, marked by a leading zero.
  *
  * Due times and deadlines are timestamps (../timestamps.ts). Only a message that waits for a time of day has that instead, marked by `#0`.
  */

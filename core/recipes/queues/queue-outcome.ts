@@ -62,7 +62,7 @@ export async function outcomeOf(context: RecipeContext, name: string, receipt: R
   } catch (error) {
     if (!isCompacted(error)) throw error;
   }
-  // Releases before 0.3 record nothing, so the absence of a record is not enough.
+  // A caller that may not write records leaves none, so the absence of a record is not enough.
   const isAcknowledged =
     remainingMs(context, receipt.key) + retentionMs > 0 && !(await findMessage(context, name, receipt.key, 0, options));
   return { kind: isAcknowledged ? "acknowledged" : "expired" };

@@ -32,7 +32,7 @@ const UNREWOUND_MS_MAX = 60_000;
 const ROOT = "/quorate/schedules/" as Bytes;
 /** Limits of the schedules that fire concurrently. Each has its own transaction and author, but they share writes of the log. */
 const BATCH = { schedules: 128, chars: 256 * 1024 };
-/** The stored `problem` of a paused schedule, so that a leader of a release before 0.4 does not run it either. */
+/** Releases 0.4 to 0.11 have stored this `problem` for a paused schedule. It is ignored. */
 const PAUSED = "it is paused";
 /** Without `FireOptions.onFull`, a full queue is checked again after this time. */
 const FULL_MS = 1_000;
@@ -610,7 +610,7 @@ export function stateIn({ key, value, modRevision }: KeyValue): ScheduleState {
 
 function encode(stored: StoredSchedule & { readonly name?: string; readonly modRevision?: number }): Bytes {
   const { name: _, modRevision: __, ...rest } = stored;
-  return utf8Encode(JSON.stringify({ ...rest, problem: rest.problem ?? (rest.paused === true ? PAUSED : null) }));
+  return utf8Encode(JSON.stringify(rest));
 }
 
 /** Returns the key that stores a schedule. @throws QuorateError `badField` */

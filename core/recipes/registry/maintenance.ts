@@ -30,7 +30,7 @@ export interface InstanceId {
 }
 
 export interface Mark extends InstanceId {
-  /** `absent`: no instance has the ID. `overwritten`: something that ignores marks, such as a release before 0.7, has written it. */
+  /** `absent`: no instance has the ID. `overwritten`: something that ignores marks, such as a plain transaction, has written it. */
   readonly state: "applied" | "absent" | "overwritten";
 }
 

@@ -147,7 +147,7 @@ export function servicePrefix(name: string): Bytes {
   return prefixOf(KIND, name);
 }
 
-/** Adds the default values to an instance, also to one that an earlier release has stored. @throws QuorateError `badField` */
+/** Adds the default values to an instance, also to a stored one. @throws QuorateError `badField` */
 export function withDefaults(info: ServiceInfo): Value {
   const { address, port, weight = 1, tags = [], status = "passing", meta = {}, check } = info;
   if (typeof address !== "string" || address === "") throw errBadField("address", "address must be a non-empty string");

@@ -58,7 +58,7 @@ export function isShorterLease(lease: LeaseId, needed: SharedLease): boolean {
 
 /** Margin for a slice that lasts longer, because the store's time runs 10 % slower while it is ahead of the clocks. */
 export const SLOWEST = 1.2;
-/** Added to a family: release 0.1 grants leases without this margin, and all users of a lease must agree on its TTL. */
+/** Added to a family. Stored leases without this bit lack the margin, and all users of a lease must agree on its TTL. */
 const WITH_MARGIN = 0x8000n;
 
 /** The slices whose leases are known to exist, by host and family. */

@@ -26,7 +26,7 @@ describe("ClockSync", () => {
     const { state, time } = leader();
     expect(() => time.answer("2", true)).toThrow(expect.objectContaining({ reason: "notLeader" }) as Error);
     Object.assign(state, { clockMs: NOON + DAY, isCaughtUp: true });
-    expect(time.answer("2", true)).toMatchObject({ commandMs: NOON + DAY + 1, dueMs: NOON + DAY + 1, timeMs: NOON });
+    expect(time.answer("2", true)).toMatchObject({ dueMs: NOON + DAY + 1, timeMs: NOON });
   });
 
   test.each([

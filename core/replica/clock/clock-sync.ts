@@ -28,8 +28,7 @@ export interface ClockSyncOptions extends Pick<ClockRecorderOptions, "write"> {
 
 /** The leader's answer to a poll. */
 interface TimeAnswer {
-  /** Both are the timestamp. A member of 0.10 needs both, and may answer an earlier `commandMs`. */
-  readonly commandMs: number;
+  /** The timestamp. */
   readonly dueMs: number;
   /** The time of day. A leader that omits it uses the timestamp as such. */
   readonly timeMs: number;
@@ -109,7 +108,7 @@ export class ClockSync {
     const roundTripMs = now - report.at;
     if (report.term === term && Number.isSafeInteger(report.wallMs) && roundTripMs >= 0 && roundTripMs <= AGREEMENT_MS)
       this.#leadingIn(term).reports.set(from, { wallMs: report.wallMs, at: now - roundTripMs / 2 });
-    return { commandMs: logMs, dueMs: logMs, timeMs, term, at: now };
+    return { dueMs: logMs, timeMs, term, at: now };
   }
 
   /** Call this several times a second. */

@@ -63,9 +63,6 @@ export const SHARED_FINDINGS_MAX = 500;
 export const EXPOSURES = ["open", "refused", "authenticated"] as const;
 export type Exposure = (typeof EXPOSURES)[number];
 
-/** What to do about a member of a release before 0.10. */
-export const UPGRADE_STEP = "upgrade all members to 0.10 first, or stop all members and then start them with the new release";
-
 export interface MemberFacts {
   readonly version: string;
   /** The commit of its build, if it is known. */
@@ -89,10 +86,6 @@ export interface MemberFacts {
   readonly problems: readonly string[];
   /** The certificates in use. */
   readonly certificates?: readonly CertificateExpiry[];
-  /** These three are always true. A member of 0.10 takes a peer without them for an older one. */
-  readonly fingerprintsHeaders?: boolean;
-  readonly forwardsRequests?: boolean;
-  readonly readsRecordOwners?: boolean;
   /** What it has seen while it leads. */
   readonly jobProblems?: readonly JobFact[];
   /** The apps and services (see `refusedName`) whose revoked token it has recently refused. */
@@ -100,7 +93,7 @@ export interface MemberFacts {
   readonly unmetDemand?: readonly UnmetDemand[];
   /** Only of users that have sent it a token. */
   readonly tokenProblems?: readonly TokenProblem[];
-  /** Absent if it listens only on its own machine. Releases before 0.11 omit it. */
+  /** Absent if it listens only on its own machine. */
   readonly exposure?: Exposure | undefined;
   readonly settings?: SharedSettings;
   /** The leases of all stores, their limit, and the namespace that has the most, unless the default store has. */

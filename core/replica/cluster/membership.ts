@@ -248,12 +248,12 @@ export class Membership {
   /** What a member has published, with the times that the leader adds. */
   #metaToStore(published: Published, stored: MemberMeta): MemberMeta {
     const { consensus, storeMs } = this.#options;
-    const { name, clientUrls, boot, diskId, start, rules, revokesDerived } = published;
+    const { name, clientUrls, boot, diskId, start, rules } = published;
     const rulesSince = supportsRulesSince(published, stored, storeMs);
     const isNewCluster = consensus.members().every(({ meta }) => meta.boot === undefined && meta.predatesBudget !== true);
     const foundedAt = isNewCluster ? storeMs() : this.foundedAt;
     const peerUrls = stored.peerUrls.length > 0 ? stored.peerUrls : published.peerUrls;
-    return { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, revokesDerived, peerUrls };
+    return { name, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, peerUrls };
   }
 
   #addition(request: MembershipRequest & { op: "add" }, status: Status, id: NodeId): ConfigChange {
@@ -326,7 +326,7 @@ export class Membership {
     if (own === null || member === undefined || consensus.status().leader === null || consensus.raftStatus() === null) return;
     const { boot, startId: start } = consensus;
     const { diskId, memberId: id } = consensus.identity;
-    const published: Published = { ...own, boot, diskId, start, revokesDerived: true };
+    const published: Published = { ...own, boot, diskId, start };
     if (isPublished(published, member.meta)) return;
     this.#publishing = true;
     this.#sendToLeader({ op: "publish", id, ...published })
@@ -381,7 +381,6 @@ function checkRequest(value: unknown): MembershipRequest {
       typeof request["name"] === "string" &&
       Number.isSafeInteger(request["boot"]) &&
       typeof request["diskId"] === "string" &&
-      typeof (request["revokesDerived"] ?? false) === "boolean" &&
       isOptionalCount(request["start"]) &&
       isOptionalCount(request["rules"]),
   }[String(request["op"])];

@@ -13,7 +13,6 @@ export interface Published {
   readonly start?: number;
   // What its release supports.
   readonly rules?: number;
-  readonly revokesDerived?: boolean;
 }
 
 /** Whether the stored attributes are those of another start, which must not be replaced. */

@@ -1,8 +1,9 @@
 import { beforeEach, expect, test } from "vitest";
-import { FIRST_STATE_VERSION, NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../../store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, MINIMUM_STATE_VERSION } from "../../store/state-machine-version.ts";
 import { ALWAYS, type Consensus, type MemberMeta } from "../consensus/consensus-port.ts";
 import { VersionMonitor } from "./version-monitor.ts";
 
+const NEWEST = MINIMUM_STATE_VERSION + 1;
 const HOLD_MS = 3_600_000;
 /** Real timestamps are larger than any hold time. */
 const BEGIN_MS = 1_000 * HOLD_MS;
@@ -20,21 +21,19 @@ let store: { rules: number };
 let now: number;
 let logs: string[];
 let monitor: VersionMonitor;
-let withoutHold: number;
 let holdMs: number;
 /** The versions that the leader has proposed. */
 let proposed: number[];
 let losesProposals: boolean;
 
 beforeEach(() => {
-  withoutHold = FIRST_STATE_VERSION;
   holdMs = HOLD_MS;
   proposed = [];
   losesProposals = false;
   now = BEGIN_MS;
-  store = { rules: 1 };
+  store = { rules: MINIMUM_STATE_VERSION };
   logs = [];
-  const upgraded = (): Known => ({ meta: { boot: 2, start: 5, rules: LATEST_STATE_VERSION, rulesSince: BEGIN_MS }, active: true, boot: 2 });
+  const upgraded = (): Known => ({ meta: { boot: 2, start: 5, rules: NEWEST, rulesSince: BEGIN_MS }, active: true, boot: 2 });
   members = { 1: upgraded(), 2: upgraded(), 3: upgraded() };
   monitor = monitorOf();
 });
@@ -49,10 +48,10 @@ function monitorOf(): VersionMonitor {
     consensus,
     store,
     storeMs: () => now,
-    newest: LATEST_STATE_VERSION,
-    withoutHold,
+    newest: NEWEST,
     holdMs,
-    raise: (rules) => {
+    background: (_what, job) => void job(),
+    raise: async (rules) => {
       proposed.push(rules);
       if (!losesProposals) store.rules = rules;
     },
@@ -70,26 +69,23 @@ function run(ms: number, leading = true): void {
 
 test("a newer version takes effect when every member has supported it for the hold time", () => {
   run(HOLD_MS - 1_000);
-  expect([store.rules, logs]).toEqual([1, ["members can return to the earlier release for another 1 h"]]);
+  expect([store.rules, logs]).toEqual([MINIMUM_STATE_VERSION, ["members can return to the earlier release for another 1 h"]]);
   run(2_000);
-  expect([store.rules, logs.at(-1)]).toEqual([
-    LATEST_STATE_VERSION,
-    "the upgrade is complete: members can no longer return to the earlier release",
-  ]);
+  expect([store.rules, logs.at(-1)]).toEqual([NEWEST, "the upgrade is complete: members can no longer return to the earlier release"]);
 });
 
 test("a new cluster cannot be downgraded, so it neither waits nor logs an upgrade", () => {
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
   expect(monitor.holdEndsAt()).toBeUndefined();
   run(2_000);
-  expect([store.rules, logs]).toEqual([LATEST_STATE_VERSION, []]);
+  expect([store.rules, logs]).toEqual([NEWEST, []]);
 });
 
 test("a member that joins a new cluster logs no upgrade when it catches up", () => {
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
   members[4] = { meta: {}, active: true, boot: 1 };
   run(1_000, false);
-  store.rules = LATEST_STATE_VERSION;
+  store.rules = NEWEST;
   run(1_000, false);
   expect(logs).toEqual([]);
 });
@@ -105,64 +101,56 @@ test("the end of the hold is known from the upgrade of the last member until the
 });
 
 test("a joining member does not restart the hold time", () => {
-  members[4] = { meta: { boot: 1, start: 6, rules: LATEST_STATE_VERSION, rulesSince: ALWAYS }, active: true, boot: 1 };
+  members[4] = { meta: { boot: 1, start: 6, rules: NEWEST, rulesSince: ALWAYS }, active: true, boot: 1 };
   run(HOLD_MS - 1_000);
-  expect(store.rules).toBe(1);
+  expect(store.rules).toBe(MINIMUM_STATE_VERSION);
   run(3_000);
-  expect(store.rules).toBe(LATEST_STATE_VERSION);
+  expect(store.rules).toBe(NEWEST);
 });
 
 test("the hold time continues when the leader changes or restarts", () => {
   run(HOLD_MS, false);
-  expect(store.rules).toBe(1);
+  expect(store.rules).toBe(MINIMUM_STATE_VERSION);
   monitor = monitorOf();
   run(1_000);
-  expect(store.rules).toBe(LATEST_STATE_VERSION);
+  expect(store.rules).toBe(NEWEST);
 });
 
 test.each<[string, () => void]>([
-  ["has release 0.1, even a learner", () => (members[3]!.meta = { boot: 2 })],
+  ["lacks the version, even a learner", () => (members[3]!.meta = { ...members[3]!.meta, rules: MINIMUM_STATE_VERSION })],
   ["does not run", () => (members[2]!.active = false)],
   ["has never been started", () => (members[2]!.meta = {})],
   ["was restarted and has not said yet which release it runs", () => (members[2]!.boot = 3)],
 ])("the upgrade waits while a member %s", (_, change) => {
   change();
   run(3 * HOLD_MS);
-  expect([store.rules, logs]).toEqual([1, []]);
+  expect([store.rules, logs]).toEqual([MINIMUM_STATE_VERSION, []]);
 });
 
-test("a required version takes effect immediately, and later ones after the hold time", () => {
-  withoutHold = NAMESPACE_STATE_VERSION;
-  monitor = monitorOf();
+test("the minimum version takes effect immediately, and later ones after the hold time", () => {
+  store.rules = FIRST_STATE_VERSION;
   run(2_000);
-  expect(store.rules).toBe(NAMESPACE_STATE_VERSION);
+  expect([store.rules, logs]).toEqual([MINIMUM_STATE_VERSION, ["members can return to the earlier release for another 1 h"]]);
   run(HOLD_MS);
-  expect(store.rules).toBe(LATEST_STATE_VERSION);
+  expect(store.rules).toBe(NEWEST);
 });
 
-test("a required version waits for a member that has not published since when it supports it", () => {
-  withoutHold = NAMESPACE_STATE_VERSION;
-  monitor = monitorOf();
-  members[2]!.meta = { boot: 2, rules: LATEST_STATE_VERSION };
-  run(2 * HOLD_MS);
-  expect([proposed, logs, monitor.holdEndsAt()]).toEqual([[], [], undefined]);
+test("the minimum version waits for no member, and the next one follows as soon as it can", () => {
+  store.rules = FIRST_STATE_VERSION;
+  for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
+  members[2]!.active = false;
+  run(1_000);
+  members[2]!.active = true;
+  run(1_000);
+  expect(proposed).toEqual([MINIMUM_STATE_VERSION, NEWEST]);
 });
 
-test("a required version waits until every member supports it", () => {
-  withoutHold = NAMESPACE_STATE_VERSION;
-  monitor = monitorOf();
-  members[2]!.meta = { ...members[2]!.meta, rules: NAMESPACE_STATE_VERSION - 1 };
-  run(2 * HOLD_MS);
-  expect(proposed).toEqual([NAMESPACE_STATE_VERSION - 1]);
-});
-
-test("an endless hold announces no end, and lets only a required version take effect", () => {
-  withoutHold = NAMESPACE_STATE_VERSION;
+test("an endless hold announces no end, and lets only the minimum version take effect", () => {
+  store.rules = FIRST_STATE_VERSION;
   holdMs = Infinity;
   monitor = monitorOf();
   run(2 * HOLD_MS);
-  expect([proposed, monitor.holdEndsAt()]).toEqual([[NAMESPACE_STATE_VERSION], undefined]);
-  expect(logs.filter((line) => line.includes("for another"))).toEqual([]);
+  expect([proposed, monitor.holdEndsAt(), logs]).toEqual([[MINIMUM_STATE_VERSION], undefined, []]);
 });
 
 test("a lost proposal is repeated every ten seconds", () => {
@@ -181,13 +169,12 @@ test("the leader of a new cluster does not wait for its next regular check", () 
   for (const member of Object.values(members)) member.meta = { ...member.meta, rulesSince: ALWAYS };
   monitor.tick(now, false);
   monitor.tick(now + 1, true);
-  expect(proposed).toEqual([LATEST_STATE_VERSION]);
+  expect(proposed).toEqual([NEWEST]);
 });
 
-test("after the hold time, a required version is no separate step", () => {
-  withoutHold = NAMESPACE_STATE_VERSION;
-  monitor = monitorOf();
+test("after the hold time, the minimum version is no separate step", () => {
+  store.rules = FIRST_STATE_VERSION;
   now += HOLD_MS;
   run(20_000);
-  expect(proposed).toEqual([LATEST_STATE_VERSION]);
+  expect(proposed).toEqual([NEWEST]);
 });

@@ -83,12 +83,12 @@ export class VersionMonitor {
 
   #advance(now: number): void {
     const { consensus, store, raise } = this.#options;
-    if (store.rules < MINIMUM_STATE_VERSION) return this.#start(now, () => this.raiseToMinimum());
     const members = consensus.members();
     const upgrade = this.#upgradeOf(members);
-    if (upgrade.state === "none" || !this.#areRunning(members)) return;
-    if (upgrade.state === "held") return this.#announce(upgrade.version, upgrade.endsAtMs);
-    this.#start(now, () => raise(upgrade.version));
+    const isReady = upgrade.state !== "none" && this.#areRunning(members);
+    if (isReady && upgrade.state === "due") this.#start(now, () => raise(upgrade.version));
+    else if (store.rules < MINIMUM_STATE_VERSION) this.#start(now, () => this.raiseToMinimum());
+    else if (isReady && upgrade.state === "held") this.#announce(upgrade.version, upgrade.endsAtMs);
   }
 
   #start(now: number, raise: () => Promise<unknown>): void {
@@ -137,6 +137,7 @@ export class VersionMonitor {
     this.#activeVersion = store.rules;
     if (before === null || before === store.rules) return;
     this.#raisedAt = -Infinity;
+    if (store.rules <= MINIMUM_STATE_VERSION) return; // a hold may follow
     // In a new cluster, no member has run an earlier release, and one that joins has published nothing yet.
     if (consensus.members().every(({ meta }) => (meta.rulesSince ?? ALWAYS) === ALWAYS)) return;
     onNotice("info", "the upgrade is complete: members can no longer return to the earlier release", { rules: store.rules });

@@ -98,14 +98,12 @@ export interface MemberMeta {
   readonly boot?: number;
   /** See `Identity.diskId`. A different value reveals that the member has lost acknowledged data. */
   readonly diskId?: string;
-  /** See `Consensus.startId`. Undefined if the member, or the leader that stored this, runs release 0.1. */
+  /** See `Consensus.startId`. Undefined if release 0.1 has stored this. */
   readonly start?: number | undefined;
   /** The newest state-machine version that this member supports. Undefined as for `start`. */
   readonly rules?: number | undefined;
   /** When the member first published this version, by the store's clock; `ALWAYS` if that was at its first start. A downgrade resets it. */
   readonly rulesSince?: number | undefined;
-  /** Set at every start. A member of 0.10 refuses to revoke derived tokens while a peer lacks it. */
-  readonly revokesDerived?: boolean | undefined;
   /** When the cluster first started, by the store's clock. Undefined if a release before 0.4 founded it. */
   readonly foundedAt?: number | undefined;
   /** Set by `--force-new-cluster` if the old cluster had no `foundedAt`, so that the new one gets none. Removed at the first start. */
@@ -123,9 +121,8 @@ export function parseMemberMeta(text: string | undefined): MemberMeta {
 
 /** Encodes the metadata of a member for a configuration. */
 export function formatMemberMeta(meta: MemberMeta): string {
-  const { name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, revokesDerived, predatesBudget } = meta;
-  const state =
-    boot === undefined ? { predatesBudget } : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt, revokesDerived };
+  const { name, peerUrls, clientUrls, boot, diskId, start, rules, rulesSince, foundedAt, predatesBudget } = meta;
+  const state = boot === undefined ? { predatesBudget } : { boot, diskId: diskId ?? "0", start, rules, rulesSince, foundedAt };
   return JSON.stringify({ name, peerUrls, clientUrls, ...state });
 }
 

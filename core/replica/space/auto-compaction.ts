@@ -16,7 +16,7 @@ export type AutoCompactionPolicy = (
 ) & {
   /** Set if the operator did not configure this retention: the oldest history is then deleted when writes need space. Default: false. */
   readonly compactsForSpace?: boolean;
-  /** Whether history is limited to its budget: always, or unless a release before 0.4 founded the cluster. Default: never. */
+  /** Whether history is limited to its budget: always, or only if the cluster has `MemberMeta.foundedAt`. Default: never. */
   readonly budget?: "always" | "ifNewCluster";
 };
 

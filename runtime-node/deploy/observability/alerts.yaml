@@ -13,17 +13,13 @@ groups:
           group by (job, release, name, server_id) (
             quorate_member_info{job="quorate"} and on (job, release, server_id) etcd_server_id{job="quorate"}
           )
-      # Neither Prometheus nor another member reaches it. Members up to 0.9 report no names, so their addresses stand in.
+      # Neither Prometheus nor another member reaches it.
       - record: quorate:member_lost
         expr: |
           group by (job, release, name, kind) (
             quorate_member_info{job="quorate"}
               unless on (job, release, server_id) quorate:member_scraped
               unless on (job, release, server_id) label_replace(quorate_peer_connected{job="quorate"} == 1, "server_id", "$1", "To", "(.+)")
-            or
-            label_replace(up{job="quorate"} == 0, "name", "$1", "instance", "(.+)")
-              and on (job, release) quorate_members{job="quorate"}
-              unless on (job, release) quorate_member_info{job="quorate"}
           )
       # If all targets disappear, this lasts until QuorateNoMembers has fired.
       - record: quorate:cluster_leaderless

@@ -4,7 +4,7 @@ import { Journal } from "../../../adapters/durable-object-storage/journal.ts";
 import { hasPagedFormat } from "../../../adapters/durable-object-storage/schema.ts";
 import { prefixOf } from "../../../core/recipes/names.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
-import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION, MINIMUM_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { putOf } from "../../support/storage/sample-backup.ts";
 import { sqliteStorage } from "../../support/workers/sqlite-storage.ts";
 import { rowStorage } from "../../support/workers/table-formats.ts";
@@ -115,19 +115,17 @@ test("history is compacted and freed although no instance sees more than a few w
   expect([store.compactedRevision, store.sizeBytes()]).toEqual([101, store.sizeInUseBytes()]);
 });
 
-test("the tables are migrated by alarms, and only after the upgrade hold", async () => {
+test("the tables are migrated by alarms, without an upgrade hold", async () => {
   const { db, alarm, wake } = objectOf(rowStorage(), { UPGRADE_HOLD: "1h" });
-  const held = await wake();
-  await held.replica.propose(putOf("a", "1"));
-  await held.handleAlarm();
-  expect([hasPagedFormat(db.sql), alarm.at]).toEqual([false, null]);
-  advance(3_700_000);
-  (await wake()).runMaintenance();
+  const member = await wake();
+  expect(await statusOf(member, "PUT", "/v1/kv/a?ttl=1h")).toBe(201); // a write that the first version would refuse
+  expect(member.replica.store.rules).toBe(MINIMUM_STATE_VERSION);
+  member.runMaintenance();
   await until("the alarm is set", () => alarm.at !== null);
   alarm.at = null;
   await (await wake()).handleAlarm();
   alarm.at = null;
-  expect([hasPagedFormat(db.sql), await statusOf(await wake(), "GET", "/v1/kv/a"), alarm.at]).toEqual([true, 200, null]);
+  expect([hasPagedFormat(db.sql), await statusOf(await wake(), "GET", "/v1/kv/a")]).toEqual([true, 200]);
 });
 
 test("a long journal is read by only one wake-up", async () => {

@@ -100,50 +100,12 @@ describe("TcpTransport", () => {
     await expect.poll(() => one.host.messages).toEqual([{ from: "2", message: "first" }]);
   });
 
-  describe("a peer that names no protocol", () => {
-    /** Connects as such a peer, sends a message and a call at once, and waits for the question about its facts. */
-    async function connectAs(port: number, boot = 1) {
-      const received: { q?: number }[] = [];
-      const link = new Link(connect(port, "127.0.0.1"), { value: (value) => received.push(value as object), closed: () => {} });
-      onTestFinished(() => link.close(undefined));
-      for (const frame of [{ ...hello, boot, protocol: undefined }, { m: "early" }, { q: 9, call: "early" }]) link.send(frame);
-      await expect.poll(() => received.at(-1)).toMatchObject({ call: { facts: true } });
-      return { link, received, answer: (response: object) => link.send({ re: received[1]!.q, ...response }) };
-    }
-    const facts = JSON.parse(readFileSync(new URL("../../support/releases/member-facts.json", import.meta.url), "utf8")) as object;
-
-    test("is heard, in order, once its facts are those of 0.10", async () => {
-      const one = await start("1");
-      const { link, received, answer } = await connectAs(one.transport.ports()[0]!);
-      expect(one.host.messages).toEqual([]);
-      answer({ ok: facts });
-      link.send({ m: "late" });
-      await expect.poll(() => one.host.messages).toMatchObject([{ message: "early" }, { message: "late" }]);
-      await expect.poll(() => received.at(-1)).toMatchObject({ re: 9 });
-    });
-
-    test.each([
-      ["0.9", { ok: { ...facts, readsRecordOwners: undefined } }],
-      ["0.1", { error: { code: "unavailable", reason: "notLeader", message: "not the leader" } }],
-    ])("is refused until it restarts if it answers like %s", async (_, response) => {
-      const one = await start("1");
-      const port = one.transport.ports()[0]!;
-      const { link, received, answer } = await connectAs(port);
-      answer(response);
-      await expect.poll(() => link.isClosed).toBe(true);
-      const refused = expect.stringContaining("runs a release before 0.10");
-      expect([one.host.messages, received.length, one.refused]).toEqual([[], 2, [refused]]);
-      expect([...new FrameReader().push(await raw(port, encodeFrame(hello)))]).toEqual([{ refused, kind: "stranger" }]);
-      await connectAs(port, 2);
-    });
-
-    test("is asked again if it has failed to answer", async () => {
-      const one = await start("1");
-      const { link, answer } = await connectAs(one.transport.ports()[0]!);
-      answer({ error: { code: "internal", reason: "internal", message: "not started yet" } });
-      await expect.poll(() => link.isClosed).toBe(true);
-      await connectAs(one.transport.ports()[0]!);
-    });
+  test("a peer that names no protocol is refused with the upgrade step, and is not told to stop", async () => {
+    const one = await start("1");
+    const frames = Buffer.concat([encodeFrame({ ...hello, protocol: undefined }), encodeFrame({ m: "early" })]);
+    const answers = [...new FrameReader().push(await raw(one.transport.ports()[0]!, frames))];
+    const refused = expect.stringContaining("member 2 runs a release before 0.11: upgrade all members to 0.11 first");
+    expect([answers, one.refused, one.host.messages]).toEqual([[{ refused, kind: "stranger" }], [refused], []]);
   });
 
   test("sent and received bytes match, whichever side opened the connections", async () => {

@@ -6,7 +6,6 @@ import * as recipes from "../../../client/operations/recipes-here.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
 import { unlessAborted } from "../../../core/recipes/scope.ts";
-import { LATEST_STATE_VERSION, REQUEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 import { BUSY_MS_MAX } from "../../simulation/busy.ts";
 import { ARRIVES_AFTER_OUTAGE, ENDINGS, FailingClient, SETTLE_MS } from "./failed-calls.ts";
@@ -148,8 +147,7 @@ test("a request that never took effect does not release what another process has
   }),
 );
 
-// Every new store passes this point in its first moments, and an upgraded one at the end of its hold time.
-test("no entry remains of a call that began before the store recorded request IDs", { timeout }, () =>
+test("no entry remains of a waiting call that its caller aborts", { timeout }, () =>
   V1Cluster.run(
     async (cluster) => {
       const { lab, time } = cluster;
@@ -167,13 +165,12 @@ test("no entry remains of a call that began before the store recorded request ID
       await time.sleep(1_000);
       for (const { label, name, before } of calls) expect(listEntries(cluster, name), label).not.toEqual(before);
 
-      await lab.replica(lab.leader!).propose({ kind: "rules", rules: LATEST_STATE_VERSION });
       caller.abort();
       for (const { label, ended } of calls) expect(await ended, label).toBe(caller.signal.reason);
       await time.sleep(SETTLE_MS);
       for (const { label, name, before } of calls) expect.soft(listEntries(cluster, name), label).toEqual(before);
     },
-    { isOpen: true, rules: REQUEST_STATE_VERSION - 1 },
+    { isOpen: true },
   ),
 );
 

@@ -2,7 +2,6 @@
 import { describe, expect, test } from "vitest";
 import type { FullClient } from "../../../client/all.ts";
 import { REQUEST_ID_PREFIX } from "../../../core/recipes/request-id.ts";
-import { LATEST_STATE_VERSION, REQUEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import type { Id } from "../../support/members/lab-cluster.ts";
 import { type Deliver, V1Cluster } from "../../support/members/v1-cluster.ts";
 import { failLeaderAtEachWrite } from "./leader-failure.ts";
@@ -61,15 +60,14 @@ async function deliverWithRetry({ lab, members, time }: V1Cluster, deliver: Deli
 }
 
 /** Returns the number of keys that a scenario leaves without a fault. */
-function countKeysAfter(scenario: (cluster: V1Cluster) => Promise<unknown>, rules: number): Promise<number> {
-  return V1Cluster.run((cluster) => scenario(cluster).then(() => cluster.lab.keys().length), rules);
+function countKeysAfter(scenario: (cluster: V1Cluster) => Promise<unknown>): Promise<number> {
+  return V1Cluster.run((cluster) => scenario(cluster).then(() => cluster.lab.keys().length));
 }
 
 describe.each([
-  { name: "a follower repeats the write", member: 1, outageMs: 3_000, rules: LATEST_STATE_VERSION },
-  { name: "the leader gives up and returns later", member: 0, outageMs: 15_000, rules: LATEST_STATE_VERSION },
-  { name: "grants are separate writes", member: 0, outageMs: 15_000, rules: REQUEST_STATE_VERSION },
-])("$name", ({ member, outageMs, rules }) => {
+  { name: "a follower repeats the write", member: 1, outageMs: 3_000 },
+  { name: "the leader gives up and returns later", member: 0, outageMs: 15_000 },
+])("$name", ({ member, outageMs }) => {
   test.for(REQUESTS)("%s %s", async ([method, path, body]) => {
     const headers = { "idempotency-key": `${REQUEST_ID_PREFIX}0123456789abcdef0123456789abcdef` };
     const scenario = async (cluster: V1Cluster): Promise<{ lease?: string }> => {
@@ -78,8 +76,8 @@ describe.each([
       expect(response.ok, text).toBe(true);
       return JSON.parse(text) as { lease?: string };
     };
-    const keys = await countKeysAfter(scenario, rules);
-    await failLeaderAtEachWrite({ outageMs, rules }, scenario, ({ lease }, { lab }, label) => {
+    const keys = await countKeysAfter(scenario);
+    await failLeaderAtEachWrite({ outageMs }, scenario, ({ lease }, { lab }, label) => {
       expect(lab.keys(), label).toHaveLength(keys);
       if (lease !== undefined) expect(lab.leases(), label).toContain(lease);
     });
@@ -88,6 +86,6 @@ describe.each([
 
 test.each(Object.entries(CALLS))("client: %s", async (_, call) => {
   const scenario = (cluster: V1Cluster): Promise<unknown> => call(cluster.client((deliver) => deliverWithRetry(cluster, deliver, 1)));
-  const keys = await countKeysAfter(scenario, LATEST_STATE_VERSION);
+  const keys = await countKeysAfter(scenario);
   await failLeaderAtEachWrite({ outageMs: 3_000 }, scenario, (_result, { lab }, label) => expect(lab.keys(), label).toHaveLength(keys));
 });

@@ -7,7 +7,7 @@ import { ascii } from "../../../core/bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../../../core/recipes/requests.ts";
 import type { RangeRequest } from "../../../core/store/command.ts";
 import { HEAVY_BATCH_KEYS } from "../../../core/replica/heavy-writes.ts";
-import { NAMESPACE_STATE_VERSION, LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
 import { ALWAYS, formatMemberMeta } from "../../../core/replica/consensus/consensus-port.ts";
 import { FORWARD_MS_MAX } from "../../../core/replica/limits.ts";
@@ -622,7 +622,7 @@ describe("Replica on RaftConsensus", () => {
     const [other] = others(leader);
     const host = cluster.members.get(leader)!.transport.hostOf()!;
     const { boot, starts } = cluster.members.get(other!)!.consensus;
-    const claim = { id: other!, diskId: `9${other}`, starts };
+    const claim = { id: other!, diskId: `9${other}`, starts, rules: LATEST_STATE_VERSION };
     expect(host.admit({ ...claim, boot })).toBeNull();
     // If the claim is forged, the real member is only refused for now, and continues to run.
     expect(host.admit({ ...claim, boot: 1_000_000 })).toBeNull();
@@ -630,8 +630,8 @@ describe("Replica on RaftConsensus", () => {
     // Values that are committed are final: a member with an old copy of its disk has to stop.
     expect(host.admit({ ...claim, boot: boot - 1 })?.kind).toBe("stale");
     // Nothing is stored for ids that are not members.
-    expect(host.admit({ id: "99", diskId: "1", boot: 1_000_000 })).toBeNull();
-    expect(host.admit({ id: "99", diskId: "1", boot: 1 })).toBeNull();
+    expect(host.admit({ ...claim, id: "99", diskId: "1", boot: 1_000_000 })).toBeNull();
+    expect(host.admit({ ...claim, id: "99", diskId: "1", boot: 1 })).toBeNull();
   });
 
   test("a member that does not support the state-machine version is refused by name, whether it returns or is new", async () => {
@@ -642,11 +642,13 @@ describe("Replica on RaftConsensus", () => {
       { id: b!, diskId: `9${b}`, boot: cluster.members.get(b!)!.consensus.boot },
       { id: "99", diskId: "1", boot: 1 },
     ];
-    expect(claims.map((claim) => host.admit(claim))).toEqual([null, null]);
     await cluster.during(cluster.replica(leader).propose({ kind: "rules", rules: LATEST_STATE_VERSION }));
     await cluster.run(1_000);
     for (const claim of claims) {
-      expect(host.admit(claim)).toMatchObject({ kind: "replaced", message: expect.stringContaining("a release that is too old") });
+      expect(host.admit({ ...claim, rules: LATEST_STATE_VERSION - 1 })).toMatchObject({
+        kind: "replaced",
+        message: expect.stringContaining("a release that is too old"),
+      });
       expect(host.admit({ ...claim, rules: LATEST_STATE_VERSION })).toBeNull();
     }
   });
@@ -665,7 +667,13 @@ describe("Replica on RaftConsensus", () => {
     const word = { ...meta, boot: meta.boot! + 1 };
     consensus.changeMembership({ add: [{ id: a!, meta: formatMemberMeta(word), as: "voter" }] }).catch(() => {}); // never committed
     await cluster.run(10);
-    const claim = { id: a!, diskId: meta.diskId!, boot: word.boot, starts: [{ boot: meta.boot!, id: meta.start! }] };
+    const claim = {
+      id: a!,
+      diskId: meta.diskId!,
+      boot: word.boot,
+      rules: LATEST_STATE_VERSION,
+      starts: [{ boot: meta.boot!, id: meta.start! }],
+    };
     expect(transport.hostOf()!.admit({ ...claim, boot: meta.boot! })?.kind).toBe("stranger");
     expect(transport.hostOf()!.admit({ ...claim, diskId: "1" })?.kind).toBe("replaced");
     expect(transport.hostOf()!.admit(claim)).toBeNull();
@@ -727,14 +735,6 @@ describe("Replica on RaftConsensus", () => {
     await cluster.run(5_000);
     expect(consensus.members().map((one) => one.meta.rules)).toEqual(IDS.map(() => LATEST_STATE_VERSION));
     expect([...new Set(consensus.members().map((one) => one.meta.foundedAt))]).toEqual([isOld ? undefined : expect.any(Number)]);
-  });
-
-  test("members publish that they revoke derived tokens, which a peer of 0.10 checks", async () => {
-    const leader = await three();
-    cluster.publish = true;
-    await cluster.run(5_000);
-    const { consensus } = cluster.members.get(leader)!;
-    expect(consensus.members().map(({ meta }) => meta.revokesDerived)).toEqual([true, true, true]);
   });
 
   test("ids are never reused, neither those of members nor those of removed ones, even if the random numbers repeat", async () => {
@@ -814,7 +814,7 @@ describe("Replica on RaftConsensus", () => {
           2,
           undefined,
         ]);
-        expect(cluster.replica(id).store).toMatchObject({ revision: 1, rules: NAMESPACE_STATE_VERSION });
+        expect(cluster.replica(id).store).toMatchObject({ revision: 1 });
         expect(
           cluster
             .replica(id)
@@ -848,12 +848,6 @@ describe("Replica on RaftConsensus", () => {
       await cluster.run(40_000);
       expect(IDS.map((id) => found(id, "a", "leased"))).toEqual([undefined, undefined, undefined]);
       expect(new Set(IDS.map((id) => cluster.replica(id).store.hash())).size).toBe(1);
-    });
-
-    test("cannot be written until every member supports them", async () => {
-      const leader = await three();
-      await expect(put(leader, "a", "k")).rejects.toMatchObject({ code: "unavailable", reason: "notUpgraded" });
-      expect(cluster.replica(leader).namespaces()).toEqual([]);
     });
   });
 });

@@ -43,7 +43,7 @@ test.each(["time", "timeWithClock"] as const)("the poll %s", (name) =>
   run(async ({ lab, members }) => {
     const nowMs = members[0]!.time();
     const near = expect.closeTo(nowMs, -3) as number;
-    expect(await lab.callLeader(calls[name])).toMatchObject({ commandMs: near, dueMs: near, timeMs: near });
+    expect(await lab.callLeader(calls[name])).toMatchObject({ dueMs: near, timeMs: near });
   }),
 );
 

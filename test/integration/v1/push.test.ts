@@ -23,7 +23,6 @@ import type { AuthChange } from "../../../core/store/auth/auth-change.ts";
 import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { LocalMember } from "../../support/members/local-member.ts";
 import { localServices } from "../../support/members/local-services.ts";
-import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const URL_OK = "https://app.test/hook";
 const TARGET = "/v1/queues/q/target";
@@ -313,19 +312,6 @@ test("a service target keeps the query of the instance's URL", async () => {
   await runDue();
   expect(received.map(({ url }) => url.href)).toEqual(["https://app.test/base/hook?code=1&y=2"]);
 });
-
-test("a declaration waits for the state-machine version of a new cluster, and is refused if that does not come", () =>
-  V1Cluster.run(
-    async (cluster) => {
-      const declareAtFollower = async () => (await cluster.request("PUT", TARGET, { url: URL_OK })(1)).status;
-      expect(await declareAtFollower()).toBe(409);
-      const declared = declareAtFollower();
-      await cluster.time.sleep(500);
-      await cluster.members[0]!.propose({ kind: "rules", rules: LATEST_STATE_VERSION });
-      expect(await declared).toBe(201);
-    },
-    { isOpen: true, rules: 1 },
-  ));
 
 /** The store uses no I/O, so its writes are done after one iteration of the event loop. Signing a request may take longer. */
 const flush = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));

@@ -18,7 +18,6 @@ import { readEvents } from "../../../client/queues/topic-operations.ts";
 import { takeMessages } from "../../../client/queues/queue-operations.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
-import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const RULE = { limit: 3, per: "3h" };
@@ -74,8 +73,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
 };
 
-function runAsOperator(work: (cluster: V1Cluster) => Promise<void>, rules = LATEST_STATE_VERSION): Promise<void> {
-  return V1Cluster.run(work, { rules, allow: Object.keys(KINDS).map((kind) => `${kind}s:*:manage`) });
+function runAsOperator(work: (cluster: V1Cluster) => Promise<void>): Promise<void> {
+  return V1Cluster.run(work, { allow: Object.keys(KINDS).map((kind) => `${kind}s:*:manage`) });
 }
 
 async function keysOf(q: FullClient, prefix: string): Promise<string[]> {
@@ -119,7 +118,7 @@ describe.each(Object.entries(KINDS))("deleting a %s", (_, { prefix, fill, remove
       expect(await keysOf(q, prefix)).toEqual([]);
     }));
 
-  test.each([LATEST_STATE_VERSION, 6])("a second time by a repeated request spares the next one of that name, at version %i", (version) =>
+  test("a second time by a repeated request spares the next one of that name", () =>
     runAsOperator(async (cluster) => {
       const q = cluster.client();
       await fill(q, "a");
@@ -132,8 +131,7 @@ describe.each(Object.entries(KINDS))("deleting a %s", (_, { prefix, fill, remove
       await remove(repeatingClient(cluster, refill), "a");
       expect(next).not.toEqual([]);
       expect(await keysOf(q, prefix)).toEqual(next);
-    }, version),
-  );
+    }));
 });
 
 describe("after a queue is deleted", () => {

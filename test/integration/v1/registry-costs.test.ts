@@ -2,7 +2,6 @@
 import { expect, test, vi } from "vitest";
 import { MemberStore } from "../../../core/local-store/member-store.ts";
 import { REQUEST_ID_PREFIX } from "../../../core/recipes/request-id.ts";
-import { LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const SECRET = { "quorate-secret": "s" };
@@ -42,7 +41,7 @@ test.each(["services", "pools", "groups"])(
     }),
 );
 
-test.each([LATEST_STATE_VERSION, 6])("an entry that is replaced again and again has one lease, at state-machine version %i", (rules) =>
+test("an entry that is replaced again and again has one lease", () =>
   V1Cluster.run(async (cluster) => {
     for (const kind of ["services", "pools", "groups"]) {
       for (let n = 0; n < 3; n++)
@@ -50,8 +49,7 @@ test.each([LATEST_STATE_VERSION, 6])("an entry that is replaced again and again 
     }
     await cluster.sync();
     expect(cluster.lab.leases()).toHaveLength(3);
-  }, rules),
-);
+  }));
 
 test("the former lease of an entry stays if it has another key", () =>
   V1Cluster.run(async (cluster) => {

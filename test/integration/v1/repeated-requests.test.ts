@@ -5,7 +5,6 @@ import { errTimeout, errTooManyRequests } from "../../../core/errors.ts";
 import { REQUEST_ID_PREFIX } from "../../../core/recipes/request-id.ts";
 import { keysUnder } from "../../../core/recipes/requests.ts";
 import type { AuthChange } from "../../../core/store/auth/auth-change.ts";
-import { REQUEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const ID = { "idempotency-key": REQUEST_ID_PREFIX + "5a".repeat(12) };
@@ -162,16 +161,12 @@ test("an addition is recorded with its write, so its repeat gets the reply whate
     expect([await jsonOf(add(2)), await cluster.client().counter("c").get()]).toEqual([first, 1n]);
   }));
 
-test("if a separate reply was never recorded, an addition is unknown and not repeated, and a deletion runs again", () =>
+test("if a separate reply was never recorded, a deletion runs again", () =>
   V1Cluster.run(async (cluster) => {
     loseRecords(cluster, 1);
-    const add = cluster.request("POST", "/v1/counters/c", undefined, ID);
-    await add(1);
-    expect(await jsonOf(add(2))).toMatchObject({ status: 503, outcome: "unknown" });
-    expect(await cluster.client().counter("c").get()).toBe(1n);
     const remove = cluster.request("DELETE", "/v1/counters/c", undefined, KEY);
     expect([await statusOf(remove(1)), await statusOf(remove(2))]).toEqual([204, 204]);
-  }, REQUEST_STATE_VERSION));
+  }));
 
 test.each([ID, KEY])("a recorded reply goes only to its user: %o", (key) =>
   V1Cluster.run(
@@ -184,21 +179,16 @@ test.each([ID, KEY])("a recorded reply goes only to its user: %o", (key) =>
   ),
 );
 
-test.each([
-  [REQUEST_STATE_VERSION, "ann", 200],
-  [REQUEST_STATE_VERSION - 1, "root", 200],
-  [REQUEST_STATE_VERSION - 1, "ann", 503],
-])("with state-machine version %i, an addition of %s needs no further permission and happens once", (rules, user, status) =>
+test("an addition needs no further permission and happens once", () =>
   V1Cluster.run(
     async (cluster) => {
       await addUsers(cluster);
-      const add = cluster.request("POST", "/v1/counters/c", undefined, { ...ID, ...as(user) });
-      expect([await statusOf(add(1)), await statusOf(add(2))]).toEqual([200, status]);
+      const add = cluster.request("POST", "/v1/counters/c", undefined, { ...ID, ...as("ann") });
+      expect([await statusOf(add(1)), await statusOf(add(2))]).toEqual([200, 200]);
       expect(cluster.lab.keys("/quorate/counters/")).toMatchObject([{ value: "1" }]);
     },
-    { isOpen: true, rules },
-  ),
-);
+    { isOpen: true },
+  ));
 
 test("the client retries a refused part of a batch so that the store recognises it", () =>
   V1Cluster.run(async (cluster) => {

@@ -11,7 +11,7 @@ import { type Build, FLAGS, Load, NAMES, TEST_MS_MAX, agent, expectSameState } f
 
 const COMPLETE = /the upgrade is complete/;
 const TOO_NEW = /newer release|too old for this cluster/;
-const TOO_OLD = /runs a release before 0\.10.*upgrade all members to 0\.10 first, or stop all members/;
+const TOO_OLD = /runs a release before 0\.11: upgrade all members to 0\.11 first, or stop all members/;
 /** The last release that cannot run beside this build. */
 const RELEASE_0_9 = "ac7dc8f2";
 
@@ -94,24 +94,22 @@ describe.skipIf(!hasRelease(RELEASE_0_9))(`a cluster of 0.9.0 (${NEEDS_HISTORY})
 
 describe.skipIf(!hasRelease(FIRST_RELEASE)).each([FIRST_RELEASE])(`a cluster of %s (${NEEDS_HISTORY})`, (release) => {
   test(
-    "is upgraded with all members stopped, and back until the upgrade is complete",
+    "is upgraded with all members stopped, and cannot go back",
     async () => {
       const { cluster, env, restart, restartAll, untilLogged } = await startOlderCluster(release);
       await restart("m3", "this", false);
       await untilLogged("m3", TOO_OLD);
       await restartAll("this");
       await expectHoldReported(cluster.urls[0]!);
-      await restartAll("earlier");
-      env["QUORATE_UPGRADE_HOLD"] = "0s";
-      await restartAll("this");
-      await Promise.all(NAMES.map((name) => untilLogged(name, COMPLETE)));
 
-      // From now on, the first release stops with the reason, and this build continues with the same data.
+      // The first release stops with the reason, and this build continues with the same data.
       await restart("m3", "earlier", false);
       expect((await cluster.member("m3").process.exited).code).not.toBe(0);
       expect(cluster.member("m3").process.output()).toMatch(TOO_NEW);
       await restart("m3", "this");
-      await expectSameState(cluster);
+      env["QUORATE_UPGRADE_HOLD"] = "0s";
+      await restartAll("this");
+      await Promise.all(NAMES.map((name) => untilLogged(name, COMPLETE)));
     },
     TEST_MS_MAX,
   );

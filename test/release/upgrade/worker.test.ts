@@ -1,4 +1,4 @@
-/** The same Durable Object is served by the first release and by this build in turn, until the upgrade is complete. */
+/** This build takes over the Durable Objects of releases that store rows instead of pages. */
 import { createHash } from "node:crypto";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -76,7 +76,7 @@ async function contentOf(server: ServerProcess, revision: string): Promise<unkno
 const isPossible = workerd !== undefined && hasRelease(FIRST_RELEASE);
 
 describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HISTORY}, and where workerd is not there)`, () => {
-  test("is upgraded, and can be rolled back until the upgrade is complete", async () => {
+  test("is upgraded, and cannot be rolled back", async () => {
     const first = { entry: join(unpackRelease(FIRST_RELEASE), "runtime-worker", "worker.ts") };
     let server = await startQuorateWorker(first);
     servers.push(server);
@@ -85,13 +85,10 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
       server = await startQuorateWorker({ ...options, directory: server.dataDir, port: server.port });
       servers.push(server);
     };
-    const names = ["one", "two", "three", "four"];
-    for (const [at, build] of [first, {}, first, {}].entries()) {
-      const before = at === 0 ? "" : await stateOf(server);
-      if (at > 0) await replace(build);
-      if (at > 0) expect(await stateOf(server)).toBe(before);
-      await write(server, names[at]!);
-    }
+    const names = ["one", "two"];
+    await write(server, "one");
+    await replace({});
+    await write(server, "two");
 
     await replace({ vars: { UPGRADE_HOLD: "0", ADMIN_TOKEN } });
     await untilTrue(async () => (await stateVersionOf(server)) === GENERAL_STATE_VERSION, { what: () => "the upgrade is complete" });
@@ -108,7 +105,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
   });
 
   const withoutPages = [FIRST_RELEASE, "7599b8fe"];
-  test.each(withoutPages)("of %s is migrated to pages after the hold, also with a restart in the middle", async (commit) => {
+  test.each(withoutPages)("of %s is migrated to pages, also with a restart in the middle", async (commit) => {
     const released = { entry: join(unpackRelease(commit), "runtime-worker", "worker.ts") };
     const vars = { UPGRADE_HOLD: "0", ADMIN_TOKEN };
     let server = await startQuorateWorker({ ...released, vars });
@@ -129,12 +126,7 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
       await v3(server, "kv/txn", { success });
     }
 
-    await replace({ vars: { ADMIN_TOKEN } });
-    await write(server, "held");
-    const held = await stateOf(server);
-    expect(["1", "2"]).toContain((await replace({ ...released, vars }))["format"]);
-    expect(await stateOf(server)).toBe(held);
-    const [revision] = held.split(" ") as [string];
+    const [revision] = (await stateOf(server)).split(" ") as [string];
     const content = await contentOf(server, revision);
 
     await replace({ entry: join(import.meta.dirname, "..", "..", "system", "upgrade", "stalling-worker.ts"), vars });
@@ -152,6 +144,6 @@ describe.skipIf(!isPossible)(`a Durable Object of the first release (${NEEDS_HIS
     await replace({ vars });
     await untilTrue(async () => (await stateOf(server), !("boundary" in (await replace({ vars })))), { what: () => "the migration ends" });
     expect([await stateOf(server), await contentOf(server, revision)]).toEqual([halfway, later]);
-    for (const name of ["one", "held", "halfway"]) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
+    for (const name of ["one", "halfway"]) expect(await (await fetch(`${server.url}/v1/kv/${name}`)).text()).toBe(name);
   });
 });

@@ -13,7 +13,7 @@ import { RaftConsensus } from "../../../core/replica/consensus/raft-consensus.ts
 import { Replica } from "../../../core/replica/replica.ts";
 import type { Identity } from "../../../core/replica/log-storage-port.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
-import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
+import { LATEST_STATE_VERSION, MINIMUM_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { SimulatedDisk, hostError } from "../../support/storage/simulated-disk.ts";
 import { SeededRandom } from "../../support/random/seeded-random.ts";
 import { Violation, demand } from "../violation.ts";
@@ -92,7 +92,7 @@ export class Member {
     this.#builds = new SeededRandom(simulation.seed, `builds of ${name}`);
     // New members get the newest build, because the cluster may already use its state-machine version.
     this.rules =
-      this.founder && simulation.swarm.oldBuilds ? this.#builds.int(FIRST_STATE_VERSION, LATEST_STATE_VERSION) : LATEST_STATE_VERSION;
+      this.founder && simulation.swarm.oldBuilds ? this.#builds.int(MINIMUM_STATE_VERSION, LATEST_STATE_VERSION) : LATEST_STATE_VERSION;
   }
 
   /** Whether it may refuse to start, because a bit on its disk was flipped. */
@@ -163,8 +163,6 @@ export class Member {
   #wire(life: Life): Running {
     const simulation = this.#simulation;
     const { swarm, engine } = simulation;
-    // The first builds predate state-machine versions, and announce none.
-    const announced = this.rules === FIRST_STATE_VERSION ? {} : { rules: this.rules };
     const latency = (): number => {
       const { diskMean, diskStall } = simulation.swarm;
       if (this.#rng.hit(diskStall)) {
@@ -201,7 +199,7 @@ export class Member {
         id: raft.identity.memberId,
         boot: raft.boot,
         diskId: raft.identity.diskId,
-        ...announced,
+        rules: this.rules,
         starts: raft.starts,
         amnesiac: raft.isAmnesiac,
       }),
@@ -258,7 +256,7 @@ export class Member {
       upgradeHoldMs: swarm.upgradeHoldMs,
       autoCompaction: { mode: "off" },
       strictReconfigCheck: swarm.strictReconfigCheck,
-      attributes: () => ({ name: this.name, clientUrls: [`http://${this.name}:2379`], peerUrls: [this.url], ...announced }),
+      attributes: () => ({ name: this.name, clientUrls: [`http://${this.name}:2379`], peerUrls: [this.url], rules: this.rules }),
       onFailed: (error) => this.#failed(life, error),
       onRemoved: () => this.#removed(life),
       onNotice: notice,

@@ -29,9 +29,7 @@ export const changeOut = z.object({
   time: z.int().describe("In milliseconds since 1970; 0 for a change imported from etcd, which stores no times."),
   by: authorOut
     .optional()
-    .describe(
-      "Missing if the store has made the change itself, for example because a lease has expired, or for several clients at once, and before an upgrade to this release is complete.",
-    ),
+    .describe("Missing if the store has made the change itself, for example because a lease has expired, or for several clients at once."),
 });
 
 const history = operation("GET", "/v1/history", () => ({

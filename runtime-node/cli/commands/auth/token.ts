@@ -92,7 +92,7 @@ those that refuse it. With the endpoint of a namespace, it covers only that one.
       if (token === undefined || isScopedToken(token)) return print.write(all ? "All tokens revoked\n" : "Token revoked\n");
       print.write(`${describeRevokedId(cluster, token)}\n`);
       if (lacksCheckDigits(token))
-        printError("Note: IDs from before 0.11 have no check digits, so it is unknown whether a token has this one. Compare it again.");
+        printError("Note: this ID has no check digits, so it is unknown whether a token has it. Compare it again.");
     },
   );
 }

@@ -6,7 +6,6 @@ import {
   deleteDead,
   listDead,
   listDelayed,
-  listQueues,
   listRetries,
   purgeMessages,
   runRetries,
@@ -17,7 +16,7 @@ import { getTarget } from "../../../../client/push/target.ts";
 import { callOf, pathWith } from "../../../../client/wire/calls.ts";
 import { bytesMessage } from "../../../../client/wire/v1-messages.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
-import { isQuorateError, isReason } from "../../../../core/errors.ts";
+import { isQuorateError } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
 import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
@@ -109,22 +108,13 @@ type QueueCounts = Readonly<Record<"visible" | "delayed" | "retrying" | "inFligh
 
 async function* countedQueues(client: RecipeContext): AsyncGenerator<QueueCounts & { readonly name: string }> {
   let after: string | undefined;
-  try {
-    do {
-      const path = pathWith("/v1/queues", { after, limit: QUEUES_PER_PAGE, details: true });
-      const call = callOf<{ names: string[]; details: QueueCounts[]; more: boolean }>("GET", path, "details");
-      const { names, details, more } = await serverOf(client, "listing queues").call(call);
-      yield* names.map((name, at) => ({ name, ...details[at]! }));
-      after = more ? names.at(-1) : undefined;
-    } while (after !== undefined);
-  } catch (error) {
-    // A member before 0.11 has to be asked about each queue.
-    if (after !== undefined || !isReason(error, "badField") || error.details["field"] !== "details") throw error;
-    for await (const name of listQueues(client)) {
-      const state = await queueState(client, name);
-      yield { name, ...state, retrying: state.delayed === 0 ? 0 : await countRetries(client, name) };
-    }
-  }
+  do {
+    const path = pathWith("/v1/queues", { after, limit: QUEUES_PER_PAGE, details: true });
+    const call = callOf<{ names: string[]; details: QueueCounts[]; more: boolean }>("GET", path, "details");
+    const { names, details, more } = await serverOf(client, "listing queues").call(call);
+    yield* names.map((name, at) => ({ name, ...details[at]! }));
+    after = more ? names.at(-1) : undefined;
+  } while (after !== undefined);
 }
 
 function retries(): Command {

@@ -43,13 +43,6 @@ describe("a typed transaction", () => {
       expect(leases(cluster)).toEqual([]);
     }));
 
-  test("puts with a TTL while an upgrade is held", () =>
-    V1Cluster.run(async (cluster) => {
-      const q = cluster.client();
-      await q.txn().put("a", "1", { ttl: "5s" }).enqueue(q.queue("jobs"), "one").commit();
-      expect([[(await q.kv.get("a"))!.lease], await taken(q, "jobs")]).toEqual([leases(cluster), ["one"]]);
-    }, 6));
-
   test("refuses a value of another type, and sends nothing", () =>
     V1Cluster.run(async (cluster) => {
       const q = cluster.client(() => Promise.reject(new Error("sent")));

@@ -58,6 +58,19 @@ test("counters and tasks are set", async () => {
   expect(await once(() => q.task("theirs").direct("v1"))).toBe("permissionDenied");
 });
 
+test("with etcd's wire, a recipe that only Quorate runs fails without a request", async () => {
+  const etcd = connect({ url: "http://etcd", wire: etcdWire(), fetch: () => expect.unreachable() });
+  const calls = [
+    etcd.counter("c").add(1),
+    etcd.limiter("l").reset("ann"),
+    etcd.fence("f", 1n),
+    etcd.queue("q").put("x"),
+    etcd.topic("t").publish("x"),
+    etcd.semaphore("s").delete(),
+  ];
+  await Promise.all(calls.map((one) => expect(one).rejects.toMatchObject({ reason: "unsupported" })));
+});
+
 test.each([
   ["v1", undefined],
   ["v3", etcdWire()],

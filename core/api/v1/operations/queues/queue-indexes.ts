@@ -2,8 +2,8 @@
  * A member's indexes of the queues that have blocked messages, so that it reads such a message once, and not for every take.
  *
  * They are derived from the keys, and updated from the history before each use. An index can therefore be dropped at any time: the next
- * take builds it again, with the same result. They are not stored, because clients and members of releases before 0.4 add and acknowledge
- * messages with plain transactions, which would not maintain them.
+ * take builds it again, with the same result. They are not stored, because plain transactions can add and acknowledge
+ * messages, and would not maintain them.
  */
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { nameOfSegment } from "../../../../recipes/names.ts";

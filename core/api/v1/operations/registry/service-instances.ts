@@ -155,7 +155,7 @@ const change = operation("PATCH", "/v1/services/{name}/{id}", () => ({
     const target = { prefix: servicePrefix(name), id, secret, owner: await knownOwner(secret) };
     const merged = (value: Value, { lease }: Entry) => {
       const changed = { ...asReported(value), ...body } as ServiceInfo;
-      // An instance whose address an earlier release has accepted can still drain.
+      // An instance whose stored address would now be refused can still drain.
       const isLocated = [body.address, body.port, body.scheme, body.check].some((field) => field !== undefined);
       const next = withDefaults(isLocated ? withAddress(changed) : changed);
       if (body.check !== undefined) {
