@@ -221,15 +221,17 @@ async function findReachable(signal: AbortSignal): Promise<readonly ReachableMem
 /** The store for watches. */
 export const watchStore = () => storeFor({ method: "GET", path: "/v1/watch" }, FAILOVER_MS);
 
+const CHANGED = "Nothing was changed, because it has changed in the meantime.";
+
 /** Sends a request. @throws QuorateError @throws Error if a condition is not met */
 export async function send<T>(call: ApiCall, signal?: AbortSignal): Promise<T> {
   const changed = await call.unless?.();
   if (changed !== undefined) throw new Error(`Nothing was changed, because ${changed}.`);
   if (call.also !== undefined) return (await call.also.send()) as T;
-  const reply = await responseTo<T>(call, signal);
-  if (call.conditional === true && (reply as { readonly succeeded?: boolean }).succeeded !== true) {
-    throw new Error("Nothing was changed, because it has changed in the meantime.");
-  }
+  const reply = await responseTo<T>(call, signal).catch((error: unknown) => {
+    throw isReason(error, "preconditionFailed") ? new Error(CHANGED, { cause: error }) : error;
+  });
+  if (call.conditional === true && (reply as { readonly succeeded?: boolean }).succeeded !== true) throw new Error(CHANGED);
   return reply;
 }
 
@@ -304,12 +306,15 @@ const isRead = ({ method, path, repeatable }: ApiCall): boolean =>
 
 const isV1 = ({ path }: ApiCall): boolean => path.startsWith("/v1/") || path.startsWith("/admin/");
 
+/** URLs drop the segments `.` and `..`, unless a byte that the server ignores precedes them. */
+const keepingDots = (path: string): string => path.replace(/\/(?=\.\.?(?:[/?]|$))/g, "/%FF");
+
 function wired<T>(call: ApiCall): Call<T> {
   const { method, path, headers, body } = call;
   const sent = body === undefined ? {} : { body: typeof body === "string" ? body : JSON.stringify(body) };
   return {
     method,
-    path,
+    path: keepingDots(path),
     ...sent,
     ...(headers === undefined ? {} : { headers }),
     repeatable: isRepeatable(call),
@@ -336,7 +341,7 @@ function curlCredentials(call: ApiCall, at: string): string {
 export function asCurl({ also, ...call }: ApiCall): string {
   if (also !== undefined) return [...also.at.map((at) => asCurl({ ...call, at })), asCurl(call)].join("\n");
   const { method, path, headers = {}, body, at = storeUrl(NAMESPACE) } = call;
-  const parts = [`curl ${quoted(at + path)}`];
+  const parts = [`curl ${quoted(at + keepingDots(path))}`];
   if (method !== (body === undefined ? "GET" : "POST")) parts.push(`-X ${method}`);
   if (token.value !== "") parts.push(curlCredentials(call, at));
   for (const [name, value] of Object.entries(headers)) parts.push(`-H ${quoted(`${name}: ${value}`)}`);

@@ -1,5 +1,6 @@
 /** Takes and verifies a backup of the whole store. Also verifies existing backup files. */
 import { useEffect, useRef, useState } from "preact/hooks";
+import { storeUrl } from "../api.ts";
 import { NAMESPACE } from "../base.ts";
 import { Command, addressed } from "../parts/commands.tsx";
 import { Failure, Nothing } from "../parts/failure.tsx";
@@ -7,6 +8,8 @@ import { Icon } from "../parts/icon.tsx";
 import { Name } from "../parts/name.tsx";
 import { saveFile } from "../parts/save-file.ts";
 import { checkBackup, chunksOf, takeBackup } from "../parts/cluster/take-backup.ts";
+import { adminSession, hasNamespaces } from "../parts/namespaces/namespaces.ts";
+import { token } from "../state.ts";
 import { size } from "../parts/units.ts";
 
 /** Progress of a backup. */
@@ -102,7 +105,9 @@ export function Backups() {
  * of another store, so it is printed only with the name of a file that this page has saved.
  */
 function RestoreNamespace({ taken }: { readonly taken: string | undefined }) {
-  const restore = (file: string): string => addressed(`quorate namespace restore ${NAMESPACE} ${file} --overwrite`);
+  // Only at the address of the cluster can its administrators read the limits of the namespace.
+  const store = storeUrl(hasNamespaces.value && adminSession().token === token.value ? undefined : NAMESPACE);
+  const restore = (file: string): string => addressed(`quorate namespace restore ${NAMESPACE} ${file} --overwrite`, store);
   return (
     <>
       <p>

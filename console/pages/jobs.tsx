@@ -2,16 +2,18 @@
 import { useState } from "preact/hooks";
 import type { Subscription, TargetAttempt } from "../../client/tiny.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
-import { Excerpt } from "../parts/excerpt.tsx";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
 import { Paged } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
+import { queueOfJob, readRemovedJobs } from "../parts/recipes/job-queues.ts";
 import { type JobSummary, jobName, readJobs, readTriggers } from "../parts/recipes/jobs.ts";
 import { type Message, bodyText } from "../parts/recipes/messages.ts";
 import { QUEUE_POLL_MS, QueueDetails } from "../parts/recipes/queue-details.tsx";
-import { NextRun, PastRun, Recurrence, ScheduleTable } from "../parts/recipes/schedule-table.tsx";
+import { Problem, isStorePause } from "../parts/recipes/problem.tsx";
+import { LastRun, NextRun, PastRun, Recurrence, ScheduleTable } from "../parts/recipes/schedule-table.tsx";
 import { type Column, Table } from "../parts/table.tsx";
+import { counted } from "../parts/units.ts";
 import { Link } from "../router.tsx";
 
 const COLUMNS: readonly Column[] = [
@@ -30,13 +32,38 @@ const OUTCOMES = { delivered: "finished", retry: "retrying", deferred: "retrying
 /** A handler can fail after it has acknowledged its message. */
 const outcomeOf = ({ outcome, error }: TargetAttempt) => (outcome === "delivered" && error !== undefined ? "failed" : OUTCOMES[outcome]);
 
-/** Paths: `jobs` and `jobs/QUEUE`. */
+/** The dead letters of removed jobs change rarely, and finding them takes a request for each queue. */
+const REMOVED_POLL_MS = 60_000;
+
+/** Paths: `jobs`, and `jobs/QUEUE` or `jobs/JOB`. */
 export function Jobs({ rest }: { readonly rest: string }) {
-  if (rest === "") return <AllJobs />;
+  return rest === "" ? <AllJobs /> : <OneJob key={rest} name={nameAt(rest)} />;
+}
+
+function OneJob({ name }: { readonly name: string }) {
+  const polled = usePoll((signal) => queueOfJob(name, signal), Infinity);
+  const { value: queue } = polled;
+  if (queue === undefined) return insteadOf(polled, "the job");
   return (
-    <QueueDetails key={rest} name={nameAt(rest)} list="jobs">
-      <TriggerDetails queue={nameAt(rest)} />
+    <QueueDetails name={queue} list="jobs">
+      <TriggerDetails queue={queue} />
     </QueueDetails>
+  );
+}
+
+function RemovedJobs() {
+  const { value = [] } = usePoll(readRemovedJobs, REMOVED_POLL_MS);
+  return (
+    <>
+      {value.map(({ queue, dead }) => (
+        <p key={queue} class="notice" data-removed-job={queue}>
+          <Link to={`jobs/${nameSegment(queue)}`}>
+            <Name text={jobName(queue)} />
+          </Link>{" "}
+          is not declared, but has {counted(dead, "dead letter")}.
+        </p>
+      ))}
+    </>
   );
 }
 
@@ -52,6 +79,7 @@ function AllJobs() {
   return (
     <>
       {error !== undefined && <Failure error={error} />}
+      <RemovedJobs />
       {value.length === 0 ? (
         <Empty example="await jobs.sync({ url })">There are no jobs here. An app declares them in its namespace.</Empty>
       ) : (
@@ -70,7 +98,7 @@ function AllJobs() {
 }
 
 function Row({ job }: { readonly job: JobSummary }) {
-  const { target, schedule, subscription, counts, lastAttempt, nextMs } = job;
+  const { target, schedule, subscription, counts, nextMs } = job;
   const problem = problemOf(job);
   const isStopped = target.paused || (target.problem !== null && target.failingSince === undefined);
   return (
@@ -79,22 +107,29 @@ function Row({ job }: { readonly job: JobSummary }) {
         <Link to={`jobs/${nameSegment(target.queue)}`}>
           <Name text={jobName(target.queue)} />
         </Link>{" "}
-        {(target.paused || schedule?.paused === true) && <span class="tag warn">paused</span>}{" "}
+        {(target.paused || schedule?.paused === true || isStorePause(problem)) && <span class="tag warn">paused</span>}{" "}
         {counts.inFlight > 0 && <span class="tag">{counts.inFlight} running</span>}
-        {problem !== null && (
-          <small>
-            <Excerpt text={problem} />
-          </small>
-        )}
+        <Problem text={problem} />
       </th>
       <td>{schedule ? <Recurrence schedule={schedule} /> : subscription ? <Source of={subscription} /> : "enqueue"}</td>
-      <td>{lastAttempt ? <PastRun at={lastAttempt.at} outcome={outcomeOf(lastAttempt)} /> : "none recorded"}</td>
+      <td>
+        <LastRunOfJob job={job} />
+      </td>
       <td>{isStopped ? "–" : counts.visible > 0 ? "due" : <NextRun ms={nextMs} />}</td>
       <Count value={counts.visible + Math.max(0, counts.delayed - counts.retrying)} />
       <Count value={counts.retrying} tone="warn" />
       <Count value={counts.dead} tone="bad" />
     </tr>
   );
+}
+
+/** The same as on the page of its schedule, unless another message has been pushed since. */
+function LastRunOfJob({ job: { schedule, lastAttempt } }: { readonly job: JobSummary }) {
+  const [run] = schedule?.runs ?? [];
+  const isOfSchedule =
+    lastAttempt === undefined || schedule?.runs.some(({ id }) => id === lastAttempt.id) || (run && lastAttempt.at <= run.at);
+  if (schedule && isOfSchedule) return <LastRun schedule={schedule} />;
+  return lastAttempt ? <PastRun at={lastAttempt.at} outcome={outcomeOf(lastAttempt)} /> : <>none recorded</>;
 }
 
 function Count({ value, tone }: { readonly value: number; readonly tone?: "warn" | "bad" }) {

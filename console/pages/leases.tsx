@@ -5,7 +5,7 @@ import { bytesOf, keySegment, shown } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
 import { EndLease } from "../parts/keys/end-lease.tsx";
 import { Empty, Failure, Nothing, insteadOf } from "../parts/failure.tsx";
-import { LeaseLink, RemainingTtl, readLeaseStatus, cachedLeaseStatus } from "../parts/keys/lease-countdown.tsx";
+import { LeaseLink, RemainingTtl, leaseHex, readLeaseStatus, cachedLeaseStatus } from "../parts/keys/lease-countdown.tsx";
 import { Name } from "../parts/name.tsx";
 import { ROWS } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
@@ -20,19 +20,23 @@ const LEASES = v3Read("lease/leases");
 /** Paths: `leases` and `leases/ID`, with a hexadecimal ID. */
 export function Leases({ rest }: { readonly rest: string }) {
   if (rest === "") return <AllLeases />;
-  if (!/^[0-9a-f]{1,16}$/.test(rest)) return <Failure error={new Error(`${rest} is not a lease ID. Lease IDs are hexadecimal numbers.`)} />;
-  return <OneLease key={rest} id={BigInt(`0x${rest}`).toString()} />;
+  if (!/^[0-9a-f]{1,16}$/i.test(rest))
+    return <Failure error={new Error(`${rest} is not a lease ID. Lease IDs are hexadecimal numbers.`)} />;
+  return <OneLease key={rest} id={BigInt.asIntN(64, BigInt(`0x${rest}`)).toString()} />;
 }
 
-/** Each lease needs its own request, so only one page is loaded, partly from a cache. @param wanted page, from 0 */
+/** Up to this many leases are all loaded, and sorted by expiry. */
+const SORTED_MAX = 5 * ROWS;
+
+/** Each lease needs its own request, partly answered from a cache. So of many leases, only one page is loaded. @param wanted page, from 0 */
 async function leasesNow(wanted: number, signal: AbortSignal) {
   const { leases = [] } = await send<{ readonly leases?: readonly { readonly ID: string }[] }>(LEASES, signal);
   const page = Math.min(wanted, Math.max(0, Math.ceil(leases.length / ROWS) - 1)); // many may have expired
-  const requests = leases
-    .slice(page * ROWS, (page + 1) * ROWS)
-    .map(async ({ ID }) => ({ id: ID, status: await cachedLeaseStatus(ID, signal) }));
+  const pageOf = <T,>(all: readonly T[]): T[] => all.slice(page * ROWS, (page + 1) * ROWS);
+  const isSorted = leases.length <= SORTED_MAX;
+  const requests = (isSorted ? leases : pageOf(leases)).map(async ({ ID }) => ({ id: ID, status: await cachedLeaseStatus(ID, signal) }));
   const rows = (await Promise.all(requests)).filter(({ status }) => status.endsMs !== undefined);
-  return { page, count: leases.length, rows: rows.toSorted((a, b) => a.status.endsMs! - b.status.endsMs!) };
+  return { page, count: leases.length, rows: isSorted ? pageOf(rows.toSorted((a, b) => a.status.endsMs! - b.status.endsMs!)) : rows };
 }
 
 function AllLeases() {
@@ -52,7 +56,7 @@ function AllLeases() {
       ) : (
         <Table label="Leases" columns={["Lease", "Expires in", { number: "Keys" }, "Key names", { hidden: "Actions" }]}>
           {value.rows.map(({ id, status }) => (
-            <tr key={id} data-lease={BigInt(id).toString(16)}>
+            <tr key={id} data-lease={leaseHex(id)}>
               <th scope="row" class="mono">
                 <LeaseLink id={id} />
               </th>
@@ -85,6 +89,7 @@ function AllLeases() {
         <span class="nothing">
           {value.count > ROWS && `${from + 1} to ${Math.min(from + ROWS, value.count)} of `}
           {counted(value.count, "lease")}
+          {value.count > SORTED_MAX && ", too many to sort by expiry"}
         </span>
         <AsCurl call={LEASES} />
       </div>
@@ -95,7 +100,7 @@ function AllLeases() {
 function OneLease({ id }: { readonly id: string }) {
   const polled = usePoll((signal) => readLeaseStatus(id, signal), EVERY_MS);
   const { value: status, error } = polled;
-  const hex = BigInt(id).toString(16);
+  const hex = leaseHex(id);
   if (status === undefined) return insteadOf(polled, "the lease");
   return (
     <>
@@ -105,7 +110,7 @@ function OneLease({ id }: { readonly id: string }) {
       </p>
       {error !== undefined && <Failure error={error} />}
       {status.endsMs === undefined ? (
-        <Nothing>This lease has expired or was revoked. Its keys were deleted.</Nothing>
+        <Nothing>There is no lease with this ID. If there was one, it has expired or was revoked, and its keys were deleted.</Nothing>
       ) : (
         <>
           <dl class="line">
@@ -155,7 +160,7 @@ function KeyLink({ name }: { readonly name: string }) {
 }
 
 function Revoke({ id }: { readonly id: string }) {
-  const hex = BigInt(id).toString(16);
+  const hex = leaseHex(id);
   return (
     <EndLease
       id={id}

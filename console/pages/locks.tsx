@@ -69,7 +69,7 @@ export function Locks() {
       )}
       {queues.length > 0 && <Filter label="Name, owner or session" value={wanted} onInput={setWanted} />}
       {queues.length === 0 && (
-        <Empty example="quorate lock deploy -- ./deploy.sh">There are no locks, elections, semaphores or barriers.</Empty>
+        <Empty example="quorate lock deploy -- ./deploy.sh">There are no locks, elections, semaphores or barriers of Quorate's API.</Empty>
       )}
       {queues.length > 0 && found.length === 0 && <Nothing>No matches among {queues.length}.</Nothing>}
       {found.length > 0 && (
@@ -87,6 +87,9 @@ export function Locks() {
           )}
         </Paged>
       )}
+      <Nothing>
+        The locks and elections of etcd's API are ordinary keys under any name. They are listed with their <Link to="leases">leases</Link>.
+      </Nothing>
     </>
   );
 }

@@ -21,7 +21,7 @@ const COLUMNS: readonly Column[] = [
   { number: "Leases" },
   { number: "Watches" },
   { number: "Rate limit" },
-  "Users",
+  "Logins",
 ];
 
 /** Usage by name, where the list has none. It is read only once, because on Workers each request wakes a namespace. */
@@ -54,7 +54,7 @@ export function Namespaces() {
     <>
       {error !== undefined && <Failure error={error} />}
       <p>
-        Each namespace is a separate store with its own keys, leases and users. Choose one to open its console
+        Each namespace is a separate store with its own keys, leases and tokens. Choose one to open its console
         {NAMESPACE !== undefined && (
           <>
             , or go back to the <StoreLink name={DEFAULT_STORE}>default store</StoreLink>
@@ -89,7 +89,7 @@ function usedOf(used: number | undefined, limit: number | null | undefined, form
 }
 
 function Row({ of }: { readonly of: ListedNamespace }) {
-  const { name, keys, bytes, quotaBytes, leases, watches, limits, authEnabled } = of;
+  const { name, keys, bytes, quotaBytes, leases, watches, limits, authEnabled, ownLogins = authEnabled } = of;
   const rate = limits?.requestsPerSecond ?? undefined;
   return (
     <tr data-row={name}>
@@ -105,7 +105,7 @@ function Row({ of }: { readonly of: ListedNamespace }) {
       <td class="number">{usedOf(of.countedLeases ?? leases, limits?.maxLeases)}</td>
       <td class="number">{usedOf(watches, limits?.maxWatches)}</td>
       <td class="number">{limits === undefined ? "" : rate === undefined ? "none" : `${count(rate)} per s`}</td>
-      <td>{authEnabled === undefined ? "" : authEnabled ? "its own" : "none of its own"}</td>
+      <td>{ownLogins === undefined ? "" : ownLogins ? "its own" : "the default store's"}</td>
     </tr>
   );
 }

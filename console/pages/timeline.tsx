@@ -2,9 +2,10 @@
 import { useState } from "preact/hooks";
 import type { ItemOf, ReplyOf } from "../../core/api/v1/reply-types.ts";
 import { isQuorateError } from "../../client/tiny.ts";
-import { type ApiCall, send } from "../api.ts";
+import { type ApiCall, MEMBER_LIST, addressesOf, isLeaderless, send } from "../api.ts";
 import { nameAt, nameSegment } from "../key-value.ts";
 import { AsCurl } from "../parts/action.tsx";
+import type { MemberInfo } from "../parts/cluster/cluster.ts";
 import { Failure, Nothing, insteadOf } from "../parts/failure.tsx";
 import { OtherStores } from "../parts/namespaces/other-stores.tsx";
 import { Filter } from "../parts/filter.tsx";
@@ -27,7 +28,7 @@ type Page = ReplyOf<"GET /v1/timeline">;
 type Entry = ItemOf<Page["entries"]>;
 
 /** The events loaded so far. */
-interface Known extends Pick<Page, "entries" | "next"> {
+interface Known extends Pick<Page, "entries" | "next" | "seenBy"> {
   /** By the monotonic clock. */
   readonly readMs: number;
 }
@@ -45,12 +46,22 @@ const KINDS = {
   service: { title: "Services", icon: "services" },
 } as const satisfies Readonly<Record<string, { readonly title: string; readonly icon: IconName }>>;
 
-/** Paths: `timeline` and `timeline/NAME`. Query: `kind`. */
+/** Paths: `timeline` and `timeline/NAME`. Query: `kind`, and `member` for the one to ask. */
 export function Timeline({ rest }: { readonly rest: string }) {
   const name = nameAt(rest);
-  const requested = currentRoute().query.get("kind") ?? "";
+  const { query } = currentRoute();
+  const requested = query.get("kind") ?? "";
   const kind = Object.hasOwn(KINDS, requested) ? requested : "";
-  const pathFor = (of: string): string => `timeline${rest === "" ? "" : `/${nameSegment(name)}`}${of === "" ? "" : `?kind=${of}`}`;
+  const member = query.get("member") ?? "";
+  const pathFor = (of: string, at = member): string => {
+    const fields = new URLSearchParams(Object.entries({ kind: of, member: at }).filter(([, value]) => value !== ""));
+    return `timeline${rest === "" ? "" : `/${nameSegment(name)}`}${fields.size === 0 ? "" : `?${fields}`}`;
+  };
+  const listed = usePoll((signal) => send<{ readonly members: readonly MemberInfo[] }>(MEMBER_LIST, signal), Infinity);
+  const members = listed.value?.members ?? [];
+  const chosen = members.find((one) => one.name === member);
+  const at = chosen && addressesOf(chosen, members)[0];
+  const observers = members.flatMap((one) => (one.name ? [{ name: one.name, path: pathFor(kind, one.name) }] : []));
   return (
     <>
       {name !== "" && (
@@ -71,7 +82,9 @@ export function Timeline({ rest }: { readonly rest: string }) {
           </Link>
         ))}
       </nav>
-      <Entries key={`${kind} ${name}`} kind={kind} name={name} />
+      {(member !== "" && insteadOf(listed, "the members")) || (
+        <Entries key={`${kind} ${name} ${at}`} kind={kind} name={name} at={at} observers={observers} />
+      )}
     </>
   );
 }
@@ -81,14 +94,19 @@ class EventLoader {
   /** Whether the next load adds a page of older events, instead of the new ones. */
   wantsOlder = false;
   readonly #filter: string;
+  readonly #at: string | undefined;
   #known: Known | undefined;
 
-  constructor(kind: string, name: string) {
+  /** @param at URL of the member to ask. Default: any */
+  constructor(kind: string, name: string, at: string | undefined) {
+    this.#at = at;
     this.#filter = `${kind === "" ? "" : `&kind=${kind}`}${name === "" ? "" : `&name=${encodeURIComponent(name)}`}`;
   }
 
   call(query: string): ApiCall {
-    return { method: "GET", path: `/v1/timeline?${query}${this.#filter}` };
+    const path = `/v1/timeline?${query}${this.#filter}`;
+    if (this.#at === undefined) return { method: "GET", path };
+    return { method: "GET", path: isLeaderless.value ? `${path}&serializable` : path, at: this.#at };
   }
 
   async load(signal: AbortSignal): Promise<Known> {
@@ -104,24 +122,54 @@ class EventLoader {
     return { ...(await send<Page>(this.call(`limit=${PAGE}`), signal)), readMs };
   }
 
-  async #withOlder({ entries, next, readMs }: Known, signal: AbortSignal): Promise<Known> {
+  async #withOlder({ entries, next, seenBy, readMs }: Known, signal: AbortSignal): Promise<Known> {
     const page = await send<Page>(this.call(`limit=${PAGE}&before=${next}`), signal);
     this.wantsOlder = false;
-    return { entries: joined(page.entries, entries), next: page.next, readMs };
+    return page.seenBy === seenBy ? { entries: joined(page.entries, entries), next: page.next, seenBy, readMs } : this.#firstPage(signal);
   }
 
   async #withNewer(known: Known, signal: AbortSignal): Promise<Known> {
     const readMs = performance.now();
     const seconds = Math.ceil((readMs - known.readMs) / 1_000) + LATE_SECONDS;
-    const { entries } = await send<Page>(this.call(`limit=${NEW_MAX}&since=${seconds}s`), signal);
-    const mayHaveGap = entries.length >= NEW_MAX;
+    const { entries, seenBy } = await send<Page>(this.call(`limit=${NEW_MAX}&since=${seconds}s`), signal);
+    const mayHaveGap = entries.length >= NEW_MAX || seenBy !== known.seenBy;
     return mayHaveGap ? this.#firstPage(signal) : { ...known, entries: joined(entries, known.entries), readMs };
   }
 }
 
-function Entries({ kind, name }: { readonly kind: string; readonly name: string }) {
+interface EntriesProps {
+  readonly kind: string;
+  readonly name: string;
+  /** URL of the member to ask. Default: any. */
+  readonly at: string | undefined;
+  /** The members, with the paths of their timelines. */
+  readonly observers: readonly { readonly name: string; readonly path: string }[];
+}
+
+/** Each member has its own log of the cluster's events. */
+function SeenBy({ member, observers }: Pick<EntriesProps, "observers"> & { readonly member: string }) {
+  const others = observers.filter(({ name }) => name !== member);
+  if (others.length === 0) return null;
+  return (
+    <p class="nothing" data-seen-by={member}>
+      Leaders, members and alarms are shown as <Name text={member} /> has seen them, so what happened while it was down is missing. Show
+      them as seen by{" "}
+      {others.map(({ name, path }, index) => (
+        <span key={name}>
+          {index > 0 && " or "}
+          <Link to={path}>
+            <Name text={name} />
+          </Link>
+        </span>
+      ))}
+      .
+    </p>
+  );
+}
+
+function Entries({ kind, name, at, observers }: EntriesProps) {
   const [wanted, setWanted] = useState("");
-  const [loader] = useState(() => new EventLoader(kind, name));
+  const [loader] = useState(() => new EventLoader(kind, name, at));
   const [olderRequests, setOlderRequests] = useState(0);
   const showOlder = (): void => {
     loader.wantsOlder = true;
@@ -140,6 +188,7 @@ function Entries({ kind, name }: { readonly kind: string; readonly name: string 
           <AsCurl call={loader.call(`limit=${PAGE}`)} />
         </span>
       </Filter>
+      {(kind === "" || CLUSTER_KINDS.has(kind)) && <SeenBy member={value.seenBy} observers={observers} />}
       {value.entries.every(({ kind }) => CLUSTER_KINDS.has(kind)) && <OtherStores />}
       {found.length === 0 ? (
         <Nothing>

@@ -1,13 +1,18 @@
 /** Copies texts to the clipboard. */
 import { toast } from "./toasts.tsx";
 
-/** @param done confirmation message. On plain HTTP, browsers have no clipboard, so the text is shown instead */
-export async function copyText(text: string, done: string): Promise<void> {
+/**
+ * On plain HTTP, browsers have no clipboard, so the text is selected or shown instead.
+ * @param done confirmation message
+ * @param element shows the text
+ */
+export async function copyText(text: string, done: string, element?: Element | null): Promise<void> {
   try {
     await navigator.clipboard.writeText(text);
     toast("done", done);
   } catch {
-    toast("done", text);
+    if (element) getSelection()?.selectAllChildren(element);
+    toast("done", element ? "The clipboard is not available. The text is selected, so copy it with the keyboard or the menu." : text);
   }
 }
 

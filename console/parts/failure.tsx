@@ -10,24 +10,33 @@ const TEXTS: Readonly<Record<string, string>> = {
   connectionLost: "The cluster is not responding.",
   timeout: "The cluster is not responding.",
   unreachable: "The cluster is not responding.",
-  noLeader: "The cluster has no leader. An election is in progress.",
+  noLeader: "The cluster has no leader. The page Incident says why.",
+  compacted: "The history no longer goes back that far.",
+  invalidAuthManagement: "While authentication is on, the user root and its role root cannot be removed.",
   userEmpty: "Authentication is on. Sign in to continue.",
   invalidAuthToken: "Your session has expired. Sign in again.",
   authOldRevision: "Users or roles have changed since you signed in. Sign in again.",
 };
+
+/** The labels of fields, by their paths in a request. */
+const LABELS: readonly (readonly [RegExp, string])[] = [
+  [/^(?:success\.0\.)?ttl: /, "Time to live: "],
+  [/^success\.0\.value(?:\.base64)?: /, "Value: "],
+  [/^(?:etcdserver|quorate): /, ""],
+];
 
 const NEEDS_SIGN_IN = ["userEmpty", "invalidAuthToken", "authOldRevision"];
 
 /** Message of an error for display. */
 export function failureMessage(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  if (!isQuorateError(error)) return error.message;
+  if (!isQuorateError(error)) return error.name === "TimeoutError" ? TEXTS["timeout"]! : error.message;
   if (hasPassword() && NEEDS_SIGN_IN.includes(error.reason))
     return "This can be read as soon as there is a leader. Until then, the page Incident works.";
   // A guarded namespace refuses a missing token like an invalid one.
   if (error.reason === "invalidAuthToken" && token.value === "") return TEXTS["userEmpty"]!;
   if (error.reason === "permissionDenied") return `${user.value || "This token"} does not have permission to do this.`;
-  return TEXTS[error.reason] ?? error.message.replace(/^(etcdserver|quorate): /, "");
+  return TEXTS[error.reason] ?? LABELS.reduce((text, [path, label]) => text.replace(path, label), error.message);
 }
 
 export function Failure({ error }: { readonly error: unknown }) {

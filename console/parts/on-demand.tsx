@@ -36,12 +36,16 @@ function OtherMembers() {
   );
 }
 
+/** The links are relative to the address at which the page was opened, so they are resolved before the router changes it. */
+const PART_LINKS = [...document.querySelectorAll<HTMLLinkElement>("link[rel=quorate-part]")];
+for (const link of PART_LINKS) link.setAttribute("href", link.href);
+
 /**
  * Fetches all scripts, which scripts/build-console.ts lists in the page, so that every page opens after the member that serves them is
  * lost. One at a time, because the requests for data need the browser's other connections.
  */
 export async function preloadParts(): Promise<void> {
-  for (const link of document.querySelectorAll<HTMLLinkElement>("link[rel=quorate-part]")) {
+  for (const link of PART_LINKS) {
     const isLoaded = await new Promise<boolean>((resolve) => {
       link.onload = () => resolve(true);
       link.onerror = () => resolve(false);

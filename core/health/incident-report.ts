@@ -459,7 +459,7 @@ function restartAdvice(unreachable: readonly SeenMember[]): string {
   const hanging = unreachable.filter(({ problem }) => problem?.startsWith(NO_ANSWER));
   const gone = unreachable.filter((one) => !hanging.includes(one));
   const where = gone.length === 1 ? "on its machine" : "on each machine";
-  const start = `Start ${namesOf(gone)}, for example with \`systemctl start quorate\` ${where}, or repair the network between the members if it is a partition.`;
+  const start = `Start ${namesOf(gone)}, for example with \`systemctl start quorate\` ${where}, or repair the network between the members if it is a partition. Restart a process that runs but hangs.`;
   // Starting a running process has no effect.
   const [runs, machine] = hanging.length === 1 ? ["runs, but does", "its machine"] : ["run, but do", "each machine"];
   const restart = `${namesOf(hanging)} ${runs} not answer: look at ${machine}, and restart with \`systemctl restart quorate\`.`;

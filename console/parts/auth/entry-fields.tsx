@@ -21,8 +21,9 @@ export function useEntryFields(firstKind: string): EntryFields {
   const [verbs, setVerbs] = useState<readonly string[]>(["read"]);
   const known = TOKEN_VERBS[kind] ?? [];
   const chosen = known.filter((verb) => verbs.includes(verb));
-  // In an entry, `*` and `%` have a special meaning. A slash can be part of a key, but must be escaped in other names.
-  const entry = `${kind}:${kind === "kv" ? name : name.replaceAll("%", "%25").replaceAll("/", "%2F")}:${chosen.join(",")}`;
+  // Only a final `*` keeps its special meaning. A slash can be part of a key, but must be escaped in other names.
+  const escaped = name.replaceAll("%", "%25").replace(/\*(?!$)/g, "%2A");
+  const entry = `${kind}:${kind === "kv" ? escaped : escaped.replaceAll("/", "%2F")}:${chosen.join(",")}`;
   const fields = (
     <>
       <Choice label="Resource" value={kind} options={KINDS} onInput={setKind} />

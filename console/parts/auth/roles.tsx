@@ -10,6 +10,8 @@ import { Choice, Field, Form } from "../form.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { useEntryFields } from "./entry-fields.tsx";
+import { isOwnerRole } from "./logins.tsx";
+import { token } from "../../state.ts";
 import { PERMISSIONS, type Permission, permissionText } from "./permission.ts";
 import { permissionsOf, unlessListChanged } from "./reads.ts";
 import { usePoll } from "../poll.ts";
@@ -34,6 +36,15 @@ const unlessRoleChanged = ({ role, permissions }: Role): (() => Promise<string |
     (await permissionsOf(role)).map(permissionText),
   );
 
+/** What a role does if that does not depend on its permissions. */
+function meaningOf(role: string): string | undefined {
+  if (isOwnerRole(role)) return "marks this namespace as an app, which the administrators of the default store manage";
+  return role === "root" ? "full access" : undefined;
+}
+
+/** The role root stays while authentication is on. */
+const isDeletable = (role: string): boolean => !isOwnerRole(role) && (role !== "root" || token.value === "");
+
 export function Roles() {
   const [reloads, setReloads] = useState(0);
   const polled = usePoll(rolesNow, EVERY_MS, "", reloads);
@@ -56,21 +67,23 @@ export function Roles() {
               <th scope="row">
                 <Name text={role} />
               </th>
-              <td>{role === "root" ? "full access" : <PermissionsOf role={role} permissions={permissions} onDone={reload} />}</td>
+              <td>{meaningOf(role) ?? <PermissionsOf role={role} permissions={permissions} onDone={reload} />}</td>
               <td class="does">
-                {role !== "root" && <GrantPermission role={role} permissions={permissions} onDone={reload} />}
-                {role !== "root" && <GrantRecipe role={role} onDone={reload} />}
-                <Confirm
-                  trigger="Delete …"
-                  title={`Delete the role ${inText(role)}?`}
-                  label="Delete"
-                  call={{ ...v3Write("auth/role/delete", { role }), unless: unlessRoleChanged({ role, permissions }) }}
-                  done={`Deleted the role ${role}.`}
-                  onDone={reload}
-                >
-                  All users with this role lose its permissions:{" "}
-                  {role === "root" ? "full access" : permissions.map(permissionText).join(", ") || "none"}.
-                </Confirm>
+                {meaningOf(role) === undefined && <GrantPermission role={role} permissions={permissions} onDone={reload} />}
+                {meaningOf(role) === undefined && <GrantRecipe role={role} onDone={reload} />}
+                {isDeletable(role) && (
+                  <Confirm
+                    trigger="Delete …"
+                    title={`Delete the role ${inText(role)}?`}
+                    label="Delete"
+                    call={{ ...v3Write("auth/role/delete", { role }), unless: unlessRoleChanged({ role, permissions }) }}
+                    done={`Deleted the role ${role}.`}
+                    onDone={reload}
+                  >
+                    All users with this role lose its permissions:{" "}
+                    {role === "root" ? "full access" : permissions.map(permissionText).join(", ") || "none"}.
+                  </Confirm>
+                )}
               </td>
             </tr>
           ))}

@@ -1,28 +1,35 @@
 /** Scoped tokens: a form to create one, and the ways to revoke them. */
-import { useState } from "preact/hooks";
+import { signal } from "@preact/signals";
+import { useRef, useState } from "preact/hooks";
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { toast } from "../toasts.tsx";
+import { copyText } from "../copy-text.ts";
 import { readOnly } from "../../state.ts";
 import { Action } from "../action.tsx";
 import { Nothing } from "../failure.tsx";
 import { Choice, Form } from "../form.tsx";
 import { useEntryFields } from "./entry-fields.tsx";
 import { Revoke } from "./revoke.tsx";
+import { sessionCount } from "./session.ts";
 
 const TTLS = { "15m": "15 minutes", "1h": "1 hour", "12h": "12 hours", "7d": "7 days", "30d": "30 days" };
 
 type Given = ReplyOf<"POST /v1/tokens">;
 
+/** Newest first. The store cannot show a token again, so each stays until it is dismissed or its user leaves. */
+const newTokens = signal<readonly Given[]>([]);
+sessionCount.subscribe(() => (newTokens.value = []));
+
 export function Tokens() {
-  const [given, setGiven] = useState<Given | undefined>(undefined);
   return (
     <>
       <Nothing>
         A scoped token has fewer permissions than your password, for example for a few keys or one lock, and expires. Its holder can derive
         a narrower token from it.
       </Nothing>
-      {readOnly.value !== "yes" && <Create onGiven={setGiven} />}
-      {given !== undefined && <Shown given={given} onClose={() => setGiven(undefined)} />}
+      {readOnly.value !== "yes" && <Create onGiven={(given) => (newTokens.value = [given, ...newTokens.value])} />}
+      {newTokens.value.map((given) => (
+        <Shown key={given.id} given={given} onClose={() => (newTokens.value = newTokens.value.filter((other) => other !== given))} />
+      ))}
       <h2>Revoke</h2>
       <Nothing>
         Revoking a token also revokes all tokens derived from it. Whoever has a token can revoke it. Users with the role root can also
@@ -84,22 +91,18 @@ function Create({ onGiven }: { readonly onGiven: (given: Given) => void }) {
 }
 
 function Shown({ given: { token, id, expiresAt }, onClose }: { readonly given: Given; readonly onClose: () => void }) {
-  const copy = (): void =>
-    void navigator.clipboard.writeText(token).then(
-      () => toast("done", "Token copied."),
-      () => toast("failed", "The clipboard is not available. Select the token and copy it."),
-    );
+  const text = useRef<HTMLPreElement>(null);
   return (
     <section class="notice" aria-label="The new token">
       <p>
         Copy it now, because it will not be shown again. Valid until {new Date(expiresAt).toLocaleString("sv")}. Its ID is <code>{id}</code>
         .
       </p>
-      <pre class="token" data-token={token}>
+      <pre ref={text} class="token" data-token={token}>
         {token}
       </pre>
       <div class="bar">
-        <button onClick={copy}>Copy</button>
+        <button onClick={() => void copyText(token, "Token copied.", text.current)}>Copy</button>
         <button onClick={onClose}>Done</button>
       </div>
     </section>

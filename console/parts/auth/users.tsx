@@ -7,6 +7,7 @@ import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { Choice, Field, Form } from "../form.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
+import { AppLogins, ignoresPasswords, isOwnerRole } from "./logins.tsx";
 import { permissionText } from "./permission.ts";
 import { permissionsOf, rolesOf, unlessListChanged } from "./reads.ts";
 import { usePoll } from "../poll.ts";
@@ -21,11 +22,19 @@ interface User {
 }
 
 async function usersNow(signal: AbortSignal) {
-  const [{ users = [] }, { roles = [] }] = await Promise.all([
+  const [{ users = [] }, { roles = [] }, { enabled: isOn = false }] = await Promise.all([
     send<{ readonly users?: readonly string[] }>(USERS, signal),
     send<{ readonly roles?: readonly string[] }>(v3Read("auth/role/list"), signal),
+    send<{ readonly enabled?: boolean }>(v3Read("auth/status"), signal),
   ]);
-  return { users: await Promise.all(users.map(async (name): Promise<User> => ({ name, roles: await rolesOf(name, signal) }))), roles };
+  const listed = await Promise.all(users.map(async (name): Promise<User> => ({ name, roles: await rolesOf(name, signal) })));
+  const isApp = listed.some((user) => user.name === "root" && user.roles.some(isOwnerRole));
+  return {
+    isOn,
+    users: listed,
+    roles: roles.filter((role) => !isOwnerRole(role)),
+    hasPasswords: !isApp || !(await ignoresPasswords(signal)),
+  };
 }
 
 export function Users() {
@@ -34,18 +43,21 @@ export function Users() {
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "users");
   const reload = (): void => setReloads(reloads + 1);
-  const isOn = token.value !== ""; // without a token, the list can only be read if authentication is off
+  const { isOn } = value;
   return (
     <>
       {error !== undefined && <Failure error={error} />}
       {!isOn && (
         <p class="notice">
-          Authentication is off: anyone who can reach the members has full access. To turn it on, add a user <code>root</code> and run{" "}
-          <code>quorate auth enable</code>.
+          {token.value === ""
+            ? "Authentication is off: anyone who can reach the members has full access."
+            : "Authentication is off here: only the administrators of the store have access, and these users cannot sign in."}{" "}
+          To turn it on, add a user <code>root</code> and run <code>quorate auth enable</code>.
         </p>
       )}
+      {!value.hasPasswords && <AppLogins />}
       <div class="bar">
-        <AddUser onDone={reload} />
+        {value.hasPasswords && <AddUser onDone={reload} />}
         <AsCurl call={USERS} />
       </div>
       {value.users.length === 0 ? (
@@ -58,25 +70,27 @@ export function Users() {
                 <Name text={user.name} />
               </th>
               <td>
-                <RolesOf user={user} onDone={reload} />
+                <RolesOf user={user} isOn={isOn} onDone={reload} />
               </td>
               <td class="does">
                 <GiveRole user={user} roles={value.roles} onDone={reload} />
-                <NewPassword name={user.name} />
-                <Confirm
-                  trigger="Remove …"
-                  title={`Remove ${inText(user.name)}?`}
-                  label="Remove"
-                  call={{
-                    ...v3Write("auth/user/delete", { name: user.name }),
-                    unless: unlessListChanged(`the roles of ${user.name}`, user.roles, () => rolesOf(user.name)),
-                  }}
-                  done={`Removed ${user.name}.`}
-                  onDone={reload}
-                >
-                  Roles: {user.roles.join(", ") || "none"}. All tokens of {user.name} become invalid immediately, including scoped tokens
-                  given to others. If an app runs on one of them, the user is not removed.
-                </Confirm>
+                {value.hasPasswords && <NewPassword name={user.name} />}
+                {!(isOn && user.name === "root") && (
+                  <Confirm
+                    trigger="Remove …"
+                    title={`Remove ${inText(user.name)}?`}
+                    label="Remove"
+                    call={{
+                      ...v3Write("auth/user/delete", { name: user.name }),
+                      unless: unlessListChanged(`the roles of ${user.name}`, user.roles, () => rolesOf(user.name)),
+                    }}
+                    done={`Removed ${user.name}.`}
+                    onDone={reload}
+                  >
+                    Roles: {user.roles.join(", ") || "none"}. All tokens of {user.name} become invalid immediately, including scoped tokens
+                    given to others. If an app runs on one of them, the user is not removed.
+                  </Confirm>
+                )}
               </td>
             </tr>
           ))}
@@ -91,24 +105,27 @@ interface OfUser {
   readonly onDone: () => void;
 }
 
-function RolesOf({ user: { name, roles }, onDone }: OfUser) {
+function RolesOf({ user: { name, roles }, isOn, onDone }: OfUser & { readonly isOn: boolean }) {
+  const isFixed = (role: string): boolean => name === "root" && (isOwnerRole(role) || (isOn && role === "root"));
   if (roles.length === 0) return <span class="nothing">none</span>;
   return (
     <ul class="parts">
       {roles.map((role) => (
         <li key={role}>
           <Name text={role} />
-          <Confirm
-            trigger="×"
-            triggerName={`Revoke the role ${role} from ${name}`}
-            title={`Revoke the role ${role} from ${name}?`}
-            label="Revoke role"
-            call={v3Write("auth/user/revoke", { name, role })}
-            done={`Revoked the role ${role} from ${name}.`}
-            onDone={onDone}
-          >
-            {name} loses all permissions that come only from this role.
-          </Confirm>
+          {!isFixed(role) && (
+            <Confirm
+              trigger="×"
+              triggerName={`Revoke the role ${role} from ${name}`}
+              title={`Revoke the role ${role} from ${name}?`}
+              label="Revoke role"
+              call={v3Write("auth/user/revoke", { name, role })}
+              done={`Revoked the role ${role} from ${name}.`}
+              onDone={onDone}
+            >
+              {name} loses all permissions that come only from this role.
+            </Confirm>
+          )}
         </li>
       ))}
     </ul>

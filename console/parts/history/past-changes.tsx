@@ -40,21 +40,18 @@ export function PastChanges({ span, prefix }: PastChangesProps) {
   const polled = usePoll((signal) => changesIn(call, signal), Infinity, call.path, reloads);
   const { value: changes, error } = polled;
   const found = changes?.filter(({ key }) => shown(key).toLowerCase().includes(wanted.toLowerCase()));
-  const what = prefix === "" ? "all keys" : inText(shown(prefix));
+  const only = wanted === "" && span.to === undefined ? undefined : found?.map(({ key }) => key);
+  const whole =
+    prefix === "" ? { what: "all keys", label: "Bring all back …" } : { what: inText(shown(prefix)), label: "Bring this folder back …" };
+  const names = only === undefined ? whole : { what: "the listed keys", label: "Bring these back …" };
   return (
     <>
       <div class="bar">
         <KeyPath name={prefix} pathFor={changesPath} />
         <span class="apart">
           <AsCurl call={call} />
-          {changes !== undefined && changes.length > 0 && (
-            <RestoreKeys
-              wanted={{ prefix }}
-              since={span.from}
-              what={what}
-              label={prefix === "" ? "Bring all back …" : "Bring this folder back …"}
-              onDone={() => setReloads(reloads + 1)}
-            />
+          {found !== undefined && found.length > 0 && (
+            <RestoreKeys wanted={{ prefix, only }} since={span.from} {...names} onDone={() => setReloads(reloads + 1)} />
           )}
         </span>
       </div>

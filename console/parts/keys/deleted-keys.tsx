@@ -30,6 +30,7 @@ export function DeletedKeys({ text }: { readonly text: string }) {
   const { value: ranges = [under(EMPTY)] } = usePoll(() => readableUnder(EMPTY), Infinity);
   const pages = usePages<Found>(async () => (await readableUnder(EMPTY)).map((range) => pathFor(range, text)), reloads);
   const deletions = pages.value && latestOf(pages.value.flatMap((page) => page.deletions));
+  const folders = deletedFolders(deletions ?? []);
   return (
     <>
       <form
@@ -87,6 +88,15 @@ export function DeletedKeys({ text }: { readonly text: string }) {
                       what={inText(shown(name))}
                       onDone={() => setReloads(reloads + 1)}
                     />
+                    {folders.has(revision) && (
+                      <RestoreKeys
+                        wanted={{ prefix: folders.get(revision)! }}
+                        since={revision - 1}
+                        what={inText(shown(folders.get(revision)!))}
+                        label="Bring its folder back …"
+                        onDone={() => setReloads(reloads + 1)}
+                      />
+                    )}
                   </td>
                 </tr>
               ))}
@@ -96,6 +106,24 @@ export function DeletedKeys({ text }: { readonly text: string }) {
       )}
     </>
   );
+}
+
+/** For each revision that has deleted several keys of one folder, the innermost folder that has them all. */
+function deletedFolders(deletions: readonly { readonly name: Bytes; readonly revision: number }[]): ReadonlyMap<number, Bytes> {
+  const firsts = new Map<number, Bytes>();
+  const folders = new Map<number, Bytes>();
+  for (const { name, revision } of deletions) {
+    const first = firsts.get(revision);
+    if (first === undefined) firsts.set(revision, name);
+    else folders.set(revision, commonFolder(folders.get(revision) ?? first, name));
+  }
+  return new Map([...folders].filter(([, folder]) => folder !== EMPTY));
+}
+
+function commonFolder(one: Bytes, other: Bytes): Bytes {
+  let length = 0;
+  while (length < one.length && one[length] === other[length]) length++;
+  return one.slice(0, one.slice(0, length).lastIndexOf("/") + 1) as Bytes;
 }
 
 function pathFor({ key, end }: Range, text: string): string {

@@ -1,14 +1,15 @@
 /** The state of an edit of a key, and its transitions. The edit itself is a draft, so that it survives navigation. */
+import { useEffect } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { keySegment, shown } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
 import { type Draft, drafts, setDraft } from "../editor/drafts.ts";
 import { type EditedText, isSameText } from "../editor/long-text.ts";
-import { type EditableValue, inOtherForm } from "./editable-value.ts";
+import { type EditableValue, inOtherForm, textToSave } from "./editable-value.ts";
 import { MISSING, type StoredValue, type ValueAtRevision } from "./stored-value.ts";
 
 export interface KeyEdit {
-  /** `conflict`: someone else has changed or deleted the key since editing began. */
+  /** `conflict`: the key has changed or gone since editing began. */
   readonly state: "unchanged" | "edited" | "conflict";
   /** What the field shows. */
   readonly value: EditableValue;
@@ -26,7 +27,7 @@ export interface KeyEdit {
   readonly onSaved: (revision: string) => void;
 }
 
-export function editOf(name: Bytes, stored: StoredValue): KeyEdit {
+export function useKeyEdit(name: Bytes, stored: StoredValue): KeyEdit {
   const { current } = stored;
   const path = `keys/key/${keySegment(name)}`;
   const draft = readOnly.value === "yes" ? undefined : drafts.value.get(path);
@@ -34,8 +35,11 @@ export function editOf(name: Bytes, stored: StoredValue): KeyEdit {
   const base = draft?.base ?? current.revision;
   const change = (next: EditableValue, nextBase: string): void =>
     setDraft(path, isStoredAlready(next, current) ? undefined : { ...next, title: shown(name), base: nextBase });
+  // The reply to a save may have been lost.
+  const isSaved = draft !== undefined && base !== current.revision && isWrittenAs(value, current);
+  useEffect(() => void (isSaved && setDraft(path, undefined)), [isSaved]);
   return {
-    state: stateOf(draft, current),
+    state: isSaved ? "unchanged" : stateOf(draft, current),
     value,
     base,
     type: (text) => change({ ...value, text }, base),
@@ -59,6 +63,14 @@ export function editOf(name: Bytes, stored: StoredValue): KeyEdit {
 function stateOf(draft: Draft | undefined, current: ValueAtRevision): KeyEdit["state"] {
   if (draft === undefined) return "unchanged";
   return draft.base === current.revision ? "edited" : "conflict";
+}
+
+/** Whether saving a value would write what the key has. */
+function isWrittenAs(value: EditableValue, current: ValueAtRevision): boolean {
+  const hasSameOptions = value.form === current.form && value.contentType === current.contentType && (value.ttl ?? "") === "";
+  return (
+    current.revision !== MISSING && hasSameOptions && isSameText(value.text, current.text) && textToSave(value) === textToSave(current)
+  );
 }
 
 function isStoredAlready(value: EditableValue, current: ValueAtRevision): boolean {

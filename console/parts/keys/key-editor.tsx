@@ -13,7 +13,7 @@ import { Failure, Nothing, insteadOf } from "../failure.tsx";
 import { FormatButton } from "../editor/format-button.tsx";
 import { HexDump } from "../editor/hex-dump.tsx";
 import { editableOf, messageOf } from "./editable-value.ts";
-import { type KeyEdit, editOf } from "./key-edit.ts";
+import { type KeyEdit, useKeyEdit } from "./key-edit.ts";
 import { KeyHistory } from "./key-history.tsx";
 import { KeyOptions } from "./key-options.tsx";
 import { KeyPath } from "./key-path.tsx";
@@ -22,6 +22,7 @@ import { LeaseCountdown, LeaseLink } from "./lease-countdown.tsx";
 import { inField } from "../editor/line-breaks.ts";
 import { LONG } from "../editor/long-text.ts";
 import { Merge } from "../editor/merge-dialog.tsx";
+import { WhatHappened } from "../editor/what-happened.tsx";
 import { inText } from "../name.tsx";
 import { saveFile } from "../save-file.ts";
 import { MISSING, type StoredValue, type ValueAtRevision, useStoredValue } from "./stored-value.ts";
@@ -48,7 +49,7 @@ interface EditorProps {
 function Editor({ name, stored, error }: EditorProps) {
   const { kv, current, asOf } = stored;
   const bytes = kv?.value ?? EMPTY;
-  const edit = editOf(name, stored);
+  const edit = useKeyEdit(name, stored);
   const { form, text } = edit.value;
   const isBinary = form === "base64";
   const isReadOnly = readOnly.value === "yes";
@@ -65,7 +66,7 @@ function Editor({ name, stored, error }: EditorProps) {
       </div>
       {error !== undefined && <Failure error={error} />}
       <Metadata kv={kv} />
-      {edit.state === "conflict" && <Conflict edit={edit} theirs={current} isDeleted={kv === null} />}
+      {edit.state === "conflict" && <Conflict name={name} edit={edit} theirs={current} isDeleted={kv === null} />}
       {isBinary && !isEdited && kv !== null && <HexDump bytes={bytes} />}
       <CodeField label={isBinary ? "Value (binary, as base64)" : "Value"} text={text} onText={edit.type} readOnly={isReadOnly} />
       {!isReadOnly && <KeyOptions edit={edit} current={current} />}
@@ -82,6 +83,7 @@ function Editor({ name, stored, error }: EditorProps) {
         name={name}
         newest={kv}
         asOf={asOf}
+        isEdited={isEdited}
         onRestore={(old) => edit.replaceCurrent(editableOf(old))}
       />
     </div>
@@ -89,17 +91,18 @@ function Editor({ name, stored, error }: EditorProps) {
 }
 
 interface ConflictProps {
+  readonly name: Bytes;
   readonly edit: KeyEdit;
   readonly theirs: ValueAtRevision;
   readonly isDeleted: boolean;
 }
 
-function Conflict({ edit, theirs, isDeleted }: ConflictProps) {
+function Conflict({ name, edit, theirs, isDeleted }: ConflictProps) {
   const mine = edit.value;
   const areTexts = !isDeleted && mine.form === "text" && theirs.form === "text";
   return (
     <div class="failure" role="alert">
-      <span>Someone else {isDeleted ? "deleted this key" : `changed this key at revision ${theirs.revision}`} while you were editing.</span>
+      <WhatHappened name={name} what="key" revision={Number(theirs.revision)} hadLease={mine.hasLease} />
       <button onClick={edit.discard}>Use theirs</button>
       <button onClick={() => edit.replaceCurrent(mine)}>Keep mine</button>
       {areTexts && mine.stored !== undefined && (
@@ -170,7 +173,7 @@ function Save({ name, edit: { state, value, base, onSaved } }: { readonly name: 
       label="Save"
       call={value.text.length > LONG ? call : call()}
       done={`Saved ${inText(shown(name))}.`}
-      disabled={state !== "edited"}
+      disabled={state === "conflict" || (state === "unchanged" && base !== MISSING)}
       onDone={(reply) => onSaved(String((reply as { readonly revision: number }).revision))}
     />
   );

@@ -6,6 +6,7 @@ import { isQuorateError } from "../../../core/errors.ts";
 import { send } from "../../api.ts";
 import { percentOf } from "../../key-value.ts";
 import { readOnly } from "../../state.ts";
+import { AskFirst } from "../ask-first.tsx";
 import { CutCode } from "../editor/cut-code.tsx";
 import { Difference } from "../editor/difference.tsx";
 import { Failure } from "../failure.tsx";
@@ -32,10 +33,12 @@ interface HistoryProps {
   readonly newest: KeyVersion | null;
   /** Revision as of which this was read. */
   readonly asOf: number;
+  /** Whether the editor has unsaved changes. */
+  readonly isEdited: boolean;
   readonly onRestore: (version: KeyVersion) => void;
 }
 
-export function KeyHistory({ name, newest, asOf, onRestore }: HistoryProps) {
+export function KeyHistory({ name, newest, asOf, isEdited, onRestore }: HistoryProps) {
   // A deleted key has only its history to show.
   const [count, setCount] = useState(newest === null ? AT_A_TIME : 0);
   const wanted = useRef<Wanted>({ name, newest, asOf, count, known: [] });
@@ -61,7 +64,15 @@ export function KeyHistory({ name, newest, asOf, onRestore }: HistoryProps) {
                 {kv.modRevision === newest?.modRevision ? (
                   <span class="tag">current</span>
                 ) : (
-                  readOnly.value !== "yes" && <button onClick={() => onRestore(kv)}>Restore</button>
+                  readOnly.value !== "yes" && (
+                    <AskFirst
+                      label="Restore"
+                      question={isEdited ? "Replace your unsaved changes?" : undefined}
+                      onClick={() => onRestore(kv)}
+                    >
+                      The editor gets the value of revision {kv.modRevision} instead of what it has now.
+                    </AskFirst>
+                  )
                 )}
               </td>
             </tr>
@@ -97,7 +108,7 @@ function Version({ kv, before }: { readonly kv: KeyVersion; readonly before: Key
   );
 }
 
-interface Wanted extends Omit<HistoryProps, "onRestore"> {
+interface Wanted extends Omit<HistoryProps, "isEdited" | "onRestore"> {
   /** Number of versions before the newest one. */
   readonly count: number;
   /** The result of the last load, which need not be read again. */

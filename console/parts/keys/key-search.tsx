@@ -128,11 +128,14 @@ function Excerpt({ value, from, to }: { readonly value: Bytes; readonly from: nu
   );
 }
 
-/** Returns a search function that ignores case unless the text has an upper-case letter. Only A to Z are matched regardless of case. */
+/** Returns a search function that ignores case unless the text has an upper-case letter. */
 function finderOf(text: string): (bytes: Bytes) => number {
   const wanted = utf8Encode(text);
-  if (/[A-Z]/.test(text)) return (bytes) => bytes.indexOf(wanted);
-  return (bytes) => bytes.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase()).indexOf(wanted);
+  if (text !== text.toLowerCase()) return (bytes) => bytes.indexOf(wanted);
+  // The pattern matches bytes, so that values need not be decoded.
+  const escaped = (char: string): string => utf8Encode(char).replace(/\W/g, "\\$&");
+  const pattern = new RegExp(Array.from(text, (char) => `(?:${escaped(char)}|${escaped(char.toUpperCase())})`).join(""));
+  return (bytes) => bytes.search(pattern);
 }
 
 /** Continues a search until it is complete, or has found enough further keys. */

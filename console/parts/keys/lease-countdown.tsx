@@ -9,6 +9,8 @@ import { duration } from "../units.ts";
 
 const EVERY_MS = 5_000;
 const EVERY_MS_MAX = 30_000;
+/** `UNLIMITED_TTL` of core/recipes/durations.ts, with which an instance is announced. */
+const UNLIMITED_SECONDS = 36_500 * 86_400;
 
 export interface LeaseStatus {
   /** Expiry by this page's clock. undefined: the lease has expired or was revoked. */
@@ -50,19 +52,32 @@ export async function cachedLeaseStatus(id: string, signal: AbortSignal): Promis
   return status;
 }
 
-/** @param id decimal lease ID, shown in hexadecimal as in `etcdctl` */
+/** @param id decimal lease ID, which is signed @returns it in hexadecimal, as in `etcdctl` */
+export const leaseHex = (id: string): string => BigInt.asUintN(64, BigInt(id)).toString(16);
+
 export function LeaseLink({ id }: { readonly id: string }) {
-  const hex = BigInt(id).toString(16);
+  const hex = leaseHex(id);
   return <Link to={`leases/${hex}`}>{hex}</Link>;
 }
 
-export function LeaseCountdown({ id }: { readonly id: string }) {
+/** @param props.isLabelled whether to say what the time is, where no heading does */
+export function LeaseCountdown({ id, isLabelled = false }: { readonly id: string; readonly isLabelled?: boolean }) {
   const { value, error } = usePoll((over) => cachedLeaseStatus(id, over), EVERY_MS, id);
   if (value === undefined) return <span>{error === undefined ? "…" : failureMessage(error)}</span>;
-  return <RemainingTtl status={value} />;
+  if (isLabelled && isUnlimited(value)) return <span class="life">does not expire</span>;
+  return (
+    <>
+      {isLabelled && value.endsMs !== undefined && "expires in "}
+      <RemainingTtl status={value} />
+    </>
+  );
 }
 
-export function RemainingTtl({ status: { endsMs, grantedSeconds } }: { readonly status: LeaseStatus }) {
+const isUnlimited = ({ grantedSeconds }: LeaseStatus): boolean => grantedSeconds >= UNLIMITED_SECONDS;
+
+export function RemainingTtl({ status }: { readonly status: LeaseStatus }) {
+  const { endsMs, grantedSeconds } = status;
+  if (isUnlimited(status)) return <span class="life">never</span>;
   if (endsMs === undefined) return <span class="life">expired</span>;
   // Only a leader expires leases. The next leader restarts them with at most their full TTL.
   if (isLeaderless.value) return <span class="life">not before there is a leader</span>;

@@ -11,8 +11,18 @@ import { Nothing, insteadOf } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { KeyDifference } from "../history/key-difference.tsx";
-import type { Span, Wanted } from "../history/past.ts";
-import { type Plan, type Step, changedBetween, isDue, planOf, undoCall } from "../history/undo-plan.ts";
+import type { Span } from "../history/past.ts";
+import {
+  type Plan,
+  type Selection,
+  type Step,
+  type UndoReply,
+  changedBetween,
+  isDue,
+  outcomeText,
+  planOf,
+  undoCall,
+} from "../history/undo-plan.ts";
 import { Paged } from "../paged.tsx";
 import { usePoll } from "../poll.ts";
 import { counted } from "../units.ts";
@@ -24,12 +34,13 @@ const CHECK_MS = 30_000;
 const ACTIONS = {
   write: "write",
   delete: "delete",
-  keepLeased: "keep, because it belongs to a lease",
+  keepNewer: "keep, because it is newer",
+  keepLeased: "leave out, because it belongs to a lease",
   keepRecipe: "keep, because it belongs to a lock, a queue or the like",
 } as const;
 
 interface RestoreKeysProps {
-  readonly wanted: Wanted;
+  readonly wanted: Selection;
   /** Revision of the earlier state. */
   readonly since: number;
   /** Description of the keys, for the title. */
@@ -41,18 +52,38 @@ interface RestoreKeysProps {
 export function RestoreKeys({ what, label = "Bring back …", ...rest }: RestoreKeysProps) {
   return (
     <OpenDialog trigger={label} title={`Bring ${what} back?`}>
-      {(close) => <Planned {...rest} close={close} />}
+      {(close) => <Choices {...rest} close={close} />}
     </OpenDialog>
   );
 }
 
-function Planned({ wanted, since, onDone, close }: Omit<RestoreKeysProps, "what" | "label"> & { readonly close: () => void }) {
+type PlannedProps = Omit<RestoreKeysProps, "what" | "label"> & { readonly close: () => void };
+
+/** A folder keeps its newer keys, unless the user asks otherwise. */
+function Choices({ wanted, ...rest }: PlannedProps) {
+  const [keepNewer, setKeepNewer] = useState(true);
+  // The list on the page can change while the dialog is open.
+  const [selection] = useState(wanted);
+  if ("key" in selection) return <Planned wanted={selection} {...rest} />;
+  return (
+    <>
+      <p>
+        <label>
+          <input type="checkbox" checked={keepNewer} onChange={(event) => setKeepNewer(event.currentTarget.checked)} /> Keep the keys that
+          were created since
+        </label>
+      </p>
+      <Planned key={String(keepNewer)} wanted={{ ...selection, keepNewer }} {...rest} />
+    </>
+  );
+}
+
+function Planned({ wanted, since, onDone, close }: PlannedProps) {
   const polled = usePoll((signal) => planOf(wanted, since, signal), Infinity, since);
   const [later, setLater] = useState<{ readonly plan: Plan; readonly changed: ReadonlySet<Bytes> } | undefined>(undefined);
   const plan = later?.plan ?? polled.value;
   if (plan === undefined) return insteadOf(polled, "what would change") ?? null;
-  const due = plan.steps.filter(isDue).length;
-  if (due === 0) return <NothingDue steps={plan.steps} />;
+  if (!plan.steps.some(isDue)) return <NothingDue steps={plan.steps} />;
   // The store checks this too, but does not say what has changed.
   const unless = async (): Promise<string | undefined> => {
     const signal = AbortSignal.timeout(CHECK_MS);
@@ -82,7 +113,7 @@ function Planned({ wanted, since, onDone, close }: Omit<RestoreKeysProps, "what"
         <Action
           label="Bring back"
           call={{ ...undoCall(wanted, since, { revision: plan.revision }), unless }}
-          done={`Brought back ${counted(due, "key")}.`}
+          done={(reply) => outcomeText(reply as UndoReply)}
           onDone={() => {
             close();
             onDone?.();
@@ -100,7 +131,7 @@ function NothingDue({ steps: [first, ...others] }: Pick<Plan, "steps">) {
   if (first === undefined) return <Nothing>All is as it was then.</Nothing>;
   return (
     <Nothing>
-      What has changed belongs to leases, locks or queues, and stays.{" "}
+      What has changed is newer, or belongs to leases, locks or queues, and stays.{" "}
       {first.action === "keepLeased" && others.length === 0 && (
         <Link to={`keys/key/${keySegment(first.key)}`}>Restore it with a new time to live</Link>
       )}
@@ -111,17 +142,19 @@ function NothingDue({ steps: [first, ...others] }: Pick<Plan, "steps">) {
 function Summary({ plan: { steps, transactions }, since }: { readonly plan: Plan; readonly since: number }) {
   const due = steps.filter(isDue).length;
   const deleted = steps.filter(({ action }) => action === "delete").length;
+  const leased = steps.filter(({ action }) => action === "keepLeased").length;
   return (
     <p>
       {counted(due, "key")} {due === 1 ? "becomes as it was" : "become as they were"} at revision {since},{" "}
       {transactions === 1 ? "all at once" : `in ${transactions} transactions because of their size. Clients can see the states in between`}.{" "}
       {deleted > 0 && <strong>This deletes {counted(deleted, "key")} that did not exist then. </strong>}
+      {leased > 0 && `It leaves out ${counted(leased, "key")} with a time to live or a lease. `}
       You can take that back in the same way.
     </p>
   );
 }
 
-const TONES = { write: "good", delete: "bad", keepLeased: "", keepRecipe: "" } as const;
+const TONES = { write: "good", delete: "bad", keepNewer: "", keepLeased: "", keepRecipe: "" } as const;
 
 interface PlanningProps {
   readonly step: Step;

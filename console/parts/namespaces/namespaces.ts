@@ -22,6 +22,7 @@ export interface ListedNamespace {
   readonly limits?: Readonly<Record<"maxLeases" | "maxWatches" | "requestsPerSecond", number | null>>;
   readonly failures?: FailureCounts;
   readonly authEnabled?: boolean;
+  readonly ownLogins?: boolean;
   readonly alarms?: readonly { readonly alarm: string }[];
 }
 

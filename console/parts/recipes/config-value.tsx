@@ -1,6 +1,9 @@
 /** A value in a configuration, with buttons to edit, publish and delete it. */
 import type { RefObject } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { utf8Encode } from "../../../core/bytes/utf8.ts";
+import { prefixOf, segmentOf } from "../../../core/recipes/names.ts";
+import type { ApiCall } from "../../api.ts";
 import { Action, Confirm } from "../action.tsx";
 import { Code, CodeField } from "../code.tsx";
 import { Changes } from "../editor/difference.tsx";
@@ -8,6 +11,8 @@ import { drafts, setDraft } from "../editor/drafts.ts";
 import { Failure, failureMessage } from "../failure.tsx";
 import { FormatButton } from "../editor/format-button.tsx";
 import { isJson, spacedJson } from "../format.ts";
+import { typeChanges } from "./type-changes.ts";
+import { WhatHappened } from "../editor/what-happened.tsx";
 import { asYaml, jsonOf } from "./yaml-conversion.ts";
 import { Field } from "../form.tsx";
 import { readOnly } from "../../state.ts";
@@ -98,7 +103,11 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
         <>
           {Number(draft.base) !== revision && (
             <div class="failure" role="alert">
-              <span>Someone else {value === undefined ? "deleted" : "published"} this value while you were editing.</span>
+              <WhatHappened
+                name={utf8Encode(prefixOf("config", decodeURIComponent(path)) + segmentOf(name))}
+                what="value"
+                revision={revision}
+              />
               <button onClick={close}>Use theirs</button>
               <button onClick={() => write(draft.text, revision, theirs)}>Keep mine</button>
               {value !== undefined && (
@@ -143,17 +152,8 @@ interface EditorProps extends Pick<ValueLocation, "path"> {
   readonly onPublished: (revision: number) => void;
 }
 
-const TYPES: Readonly<Record<string, string>> = {
-  "{": "an object",
-  "[": "a list",
-  '"': "a string",
-  t: "a boolean",
-  f: "a boolean",
-  n: "null",
-};
-
-/** A slip in YAML, such as `retries:4`, is often a valid value of another type. */
-const typeOf = (json: string): string => TYPES[json.trimStart().charAt(0)] ?? "a number";
+/** Changes of types that are named. */
+const TYPE_CHANGES_MAX = 3;
 
 function Editor({ path, name, base, now, text, onText, onClose, onPublished }: EditorProps) {
   const [read, setRead] = useState<{ readonly of: EditedText; readonly json: string; readonly error?: unknown }>({ of: "", json: "" });
@@ -173,34 +173,39 @@ function Editor({ path, name, base, now, text, onText, onClose, onPublished }: E
   }, [text]);
   const next = useMemo(() => (read.json === "" ? now : spacedJson(read.json)), [read.json, now]);
   const isRead = read.of === text && read.error === undefined;
-  const changesType = now !== "" && typeOf(next) !== typeOf(now);
+  const changedTypes = useMemo(() => (now === "" ? [] : typeChanges(now, next)), [now, next]);
+  const others = changedTypes.length > TYPE_CHANGES_MAX ? ", and more" : "";
+  const warning = `This replaces ${changedTypes.slice(0, TYPE_CHANGES_MAX).join(", ")}${others}, which consumers may not expect.`;
+  const call: ApiCall = {
+    method: "PUT",
+    path: `/v1/config/${path}/${encodeURIComponent(name)}`,
+    headers: base === 0 ? { "if-none-match": "*" } : { "if-match": `"${base}"` },
+    // As it was typed: parsing it would round large numbers.
+    body: read.json,
+  };
+  const onDone = (reply: unknown): void => {
+    onClose();
+    onPublished((reply as { readonly revision: number }).revision);
+  };
+  const publishing = { label: "Publish", call, done: `Published ${name}.`, onDone };
   return (
     <>
       <CodeField label="New value (JSON or YAML)" text={text} onText={onText} />
       {read.error !== undefined && (now !== "" || read.of.length > 0) && <Failure error={read.error} />}
-      {changesType && (
+      {changedTypes.length > 0 && (
         <p class="notice" role="alert">
-          This replaces {typeOf(now)} with {typeOf(next)}, which consumers may not expect.
+          {warning}
         </p>
       )}
       {next !== now && <Changes title="Changes" before={now} after={next} />}
       <div class="bar">
-        <Action
-          label="Publish"
-          call={{
-            method: "PUT",
-            path: `/v1/config/${path}/${encodeURIComponent(name)}`,
-            headers: base === 0 ? { "if-none-match": "*" } : { "if-match": `"${base}"` },
-            // As it was typed: parsing it would round large numbers.
-            body: read.json,
-          }}
-          done={`Published ${name}.`}
-          disabled={!isRead || name === ""}
-          onDone={(reply) => {
-            onClose();
-            onPublished((reply as { readonly revision: number }).revision);
-          }}
-        />
+        {isRead && changedTypes.length > 0 ? (
+          <Confirm {...publishing} trigger="Publish …" title={`Publish ${inText(name)} with another type?`}>
+            {warning}
+          </Confirm>
+        ) : (
+          <Action {...publishing} disabled={!isRead || name === ""} />
+        )}
         <FormatButton text={text} onFormatted={onText} />
         <button type="button" onClick={onClose}>
           Cancel

@@ -1,5 +1,5 @@
 /** What has failed in a queue, grouped by error, with the buttons to retry and to purge. */
-import { type ApiCall, send } from "../../api.ts";
+import type { ApiCall } from "../../api.ts";
 import { Confirm } from "../action.tsx";
 import { Excerpt } from "../excerpt.tsx";
 import { Nothing } from "../failure.tsx";
@@ -10,7 +10,7 @@ import { counted } from "../units.ts";
 import { When } from "../when.tsx";
 import type { FailedMessage, FailureBatch, FailureCursor, FailureGroup } from "./failures.ts";
 import { bodyText } from "./messages.ts";
-import { type QueueState, getQueue } from "./queue-states.ts";
+import type { QueueState } from "./queue-states.ts";
 
 /** Errors per page, and messages per page of an error. Few, so that one error does not push the others off the screen. */
 const ROWS = 5;
@@ -33,20 +33,15 @@ interface FailedMessagesProps extends TotalsProps {
   readonly onMove: (cursors: readonly FailureCursor[]) => void;
 }
 
-/** The requests for all messages take the state that the dialog has shown. */
+/** The requests for all dead letters affect those of the state that the dialog has shown. */
 function callsFor(queue: string) {
   const path = `/v1/queues/${encodeURIComponent(queue)}`;
-  /** Retries become due all the time, so fewer of them are no reason to stop. */
-  const unlessMore = async (shown: number): Promise<string | undefined> => {
-    const { count } = await send<Counted>(getQueue(`${encodeURIComponent(queue)}/retries/count`));
-    return count > shown ? `the number of retries is now ${count} instead of ${shown}` : undefined;
-  };
   const seen = ({ dead, revision }: QueueState): string => `count=${dead}&revision=${revision}`;
   // The access test finds the console's requests by these literals.
   return {
     retryOne: (id: string, isDead: boolean): ApiCall =>
       isDead ? { method: "POST", path: `${path}/dead/${id}/redrive` } : { method: "POST", path: `${path}/retries/${id}/run` },
-    runRetries: (count: number): ApiCall => ({ method: "POST", path: `${path}/retries/run`, unless: () => unlessMore(count) }),
+    runRetries: (): ApiCall => ({ method: "POST", path: `${path}/retries/run` }),
     retryDead: (state: QueueState): ApiCall => ({ method: "POST", path: `${path}/dead/redrive?${seen(state)}` }),
     purgeDead: (state: QueueState): ApiCall => ({ method: "DELETE", path: `${path}/dead?${seen(state)}` }),
   };
@@ -103,7 +98,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
           title={`Run the retries of ${inText(queue)} now?`}
           label="Retry now"
           danger={false}
-          call={calls.runRetries(retrying)}
+          call={calls.runRetries()}
           done={(reply) => `Ended the wait of ${countIn(reply)}.`}
           onDone={onDone}
         >
@@ -122,7 +117,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
             done={(reply) => `Returned ${countIn(reply)} to the queue.`}
             onDone={onDone}
           >
-            This returns {counted(state.dead, "message")} to the queue, to start again from the first attempt.
+            This returns {counted(state.dead, "message")} to the queue, to start again from the first attempt. Later dead letters stay.
           </Confirm>
           <Confirm
             trigger="Purge dead letters …"
@@ -132,7 +127,7 @@ function ActionsForAll({ queue, state, retrying = 0, onDone }: TotalsProps) {
             done={(reply) => `Purged ${countIn(reply)}.`}
             onDone={onDone}
           >
-            This deletes {counted(state.dead, "message")} and cannot be undone.
+            This deletes {counted(state.dead, "message")} and cannot be undone. Later dead letters stay.
           </Confirm>
         </>
       )}
@@ -171,7 +166,11 @@ function Group({ group: { error, messages }, ...rest }: QueueProps & { readonly 
   );
 }
 
-function Row({ message: { id, deliveries, body, dueAtMs, isDead }, queue, onDone }: QueueProps & { readonly message: FailedMessage }) {
+function Row({
+  message: { id, deliveries, body, dueAtMs, failedAtMs, isDead },
+  queue,
+  onDone,
+}: QueueProps & { readonly message: FailedMessage }) {
   return (
     <tr data-message={isDead ? "Dead" : "Retrying"}>
       <th scope="row" class="mono">
@@ -181,7 +180,14 @@ function Row({ message: { id, deliveries, body, dueAtMs, isDead }, queue, onDone
       <td class="mono long">
         <Excerpt text={bodyText(body)} />
       </td>
-      <td>{dueAtMs === undefined ? "never (dead)" : <When ms={dueAtMs} />}</td>
+      <td>
+        {dueAtMs === undefined ? "never (dead)" : <When ms={dueAtMs} />}
+        {failedAtMs !== undefined && (
+          <small>
+            failed <When ms={failedAtMs} />
+          </small>
+        )}
+      </td>
       <td class="does">
         <Confirm
           trigger="Retry now …"

@@ -92,15 +92,7 @@ function Row({ instance, share, failed }: RowProps) {
         <span class="mono">
           <Name text={address} />
         </span>
-        <small>
-          {stored.lease === undefined ? (
-            "never expires"
-          ) : (
-            <>
-              expires in <LeaseCountdown id={stored.lease} />
-            </>
-          )}
-        </small>
+        <small>{stored.lease === undefined ? "does not expire" : <LeaseCountdown id={stored.lease} isLabelled />}</small>
       </td>
       <LabelCells of={instance} />
       <td class="number">{PERCENT.format(share)}</td>

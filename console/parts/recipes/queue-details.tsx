@@ -79,6 +79,9 @@ export function QueueDetails({ name, list, children }: QueueDetailsProps) {
           Delivery is paused because the queue's condition ({condition.kind}) is not met.
         </p>
       )}
+      {target === undefined && condition === undefined && state.visible + state.delayed + state.inFlight + state.dead === 0 && (
+        <p class="notice">No queue of this name has a message or a push target. If you expect one, check the name.</p>
+      )}
       <FailedMessages
         queue={name}
         state={state}

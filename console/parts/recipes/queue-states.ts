@@ -11,7 +11,7 @@ export const getQueue = (path: string): ApiCall => ({ method: "GET", path: `/v1/
 
 export interface QueueNow {
   readonly name: string;
-  /** undefined: no URL can express the name (`.` and `..`), or it was written by another program. */
+  /** undefined: it was written by another program. */
   readonly state: QueueState | undefined;
 }
 

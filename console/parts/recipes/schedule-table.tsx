@@ -1,14 +1,15 @@
 /** Schedules with their next and last runs, and the buttons to pause, resume and run them. */
 import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
+import { timeOfRun } from "../../../core/recipes/queues/schedule-runs.ts";
 import { send } from "../../api.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { Confirm, unlessChanged } from "../action.tsx";
-import { Excerpt } from "../excerpt.tsx";
 import { Name, inText } from "../name.tsx";
 import { Table } from "../table.tsx";
 import { duration } from "../units.ts";
 import { When } from "../when.tsx";
+import { Problem, isStorePause } from "./problem.tsx";
 
 export type Schedule = ItemOf<ReplyOf<"GET /v1/schedules">>;
 
@@ -41,7 +42,7 @@ export function NextRun({ ms }: { readonly ms: number | null }) {
   if (ms === null) return <>–</>;
   return (
     <>
-      <When ms={ms} />
+      <When ms={ms} hasZone />
       <small>in {duration(Math.max(0, Math.round((ms - Date.now()) / 1_000)))}</small>
     </>
   );
@@ -51,7 +52,7 @@ export function NextRun({ ms }: { readonly ms: number | null }) {
 export function PastRun({ at, outcome }: { readonly at: number; readonly outcome: string }) {
   return (
     <>
-      <When ms={at} />
+      <When ms={at} hasZone />
       <small>
         <span class={`tag ${TONES[outcome] ?? ""}`}>{outcome}</span>
       </small>
@@ -81,14 +82,10 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         )}
       </td>
       <td class="long">
-        {paused && <span class="tag warn">paused</span>}{" "}
-        {problem !== null && <span class="tag bad">{next === null && !paused ? "stopped" : "failing"}</span>}
+        {(paused || isStorePause(problem)) && <span class="tag warn">paused</span>}{" "}
+        {problem !== null && !isStorePause(problem) && <span class="tag bad">{next === null ? "stopped" : "failing"}</span>}
         {!paused && problem === null && <span class="tag good">active</span>}
-        {problem !== null && (
-          <small>
-            <Excerpt text={problem} />
-          </small>
-        )}
+        <Problem text={problem} />
       </td>
       <td>
         <NextRun ms={next} />
@@ -141,8 +138,8 @@ function Row({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
   );
 }
 
-function LastRun({ schedule: { last, runs } }: { readonly schedule: Schedule }) {
+export function LastRun({ schedule: { last, runs } }: { readonly schedule: Schedule }) {
   const [run] = runs;
-  if (run === undefined) return last === null ? <>none recorded</> : <When ms={last} />;
-  return <PastRun {...run} />;
+  if (run === undefined) return last === null ? <>none recorded</> : <When ms={last} hasZone />;
+  return <PastRun at={timeOfRun(run)} outcome={run.outcome} />;
 }

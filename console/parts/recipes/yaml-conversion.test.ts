@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { typeChanges } from "./type-changes.ts";
 import { asYaml, jsonOf } from "./yaml-conversion.ts";
 
 test("merge keys in a configuration value are applied", async () => {
@@ -39,4 +40,19 @@ test("keys that are numbers keep their order when a value is edited as YAML", as
   const json = '{"default":"x","20":{"2":1,"1":"2"},"10":"a"}';
   expect(await jsonOf(await asYaml(json))).toBe(json);
   expect(await jsonOf("b: 1\n2: 2\n1: 3")).toBe('{"b":1,"2":2,"1":3}');
+});
+
+test.each(["!!binary aGk=", "!env HOME", "!!set {x}", "!!timestamp 2001-01-01"])(
+  "the tag in %s is refused with its line",
+  async (value) => {
+    await expect(jsonOf(`a: !!str 1\nb: ${value}`)).rejects.toThrow("Line 2: JSON has no type");
+  },
+);
+
+test("a nested slip is a change of type, unlike a new or a removed field", async () => {
+  const edited = await jsonOf("db:\n  port:5433\nhosts:\n  - 1\nadded: 1");
+  expect(typeChanges('{"db":{"port":5432},"hosts":["a","b"],"removed":1}', edited)).toEqual([
+    "an object with a string at db",
+    "a string with a number at hosts.0",
+  ]);
 });

@@ -7,6 +7,10 @@ import { isJson } from "../format.ts";
 /** YAML reads a missing value as null. In an edit, it is more often a slip. */
 const MISSING = "a value is missing. Put a space after each colon, and write null if you mean null";
 
+/** Other tags would be dropped, or turn into objects. */
+const JSON_TAGS = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
+const NOT_JSON = "JSON has no type for this tag. To store the text, put it in quotes";
+
 /** Returns JSON or YAML as JSON, with its numbers as they are written. @throws Error with the position of the problem if it is neither */
 export async function jsonOf(text: string): Promise<string> {
   if (isJson(text)) return text;
@@ -18,6 +22,9 @@ export async function jsonOf(text: string): Promise<string> {
     throw new SyntaxError(`Line ${lineCounter.linePos((node as Node | null)?.range?.[0] ?? 0).line}: ${why}.`);
   };
   if (document.contents === null) refuse(null, MISSING);
+  visit(document, {
+    Node: (_, node) => void (node.tag === undefined || JSON_TAGS.test(node.tag) || refuse(node, NOT_JSON)),
+  });
   visit(document, {
     Pair: (_, { key, value }) => void (value === null && refuse(key, MISSING)),
     Scalar: (role, node) => {

@@ -60,7 +60,10 @@ describe.skipIf(chromiumProgram === undefined)("changing keys", () => {
     expect(await binary.isChecked()).toBe(true);
     await field().fill("not base64!");
     await lab.button("Save").click();
-    await lab.page.getByRole("alert").getByText("must be standard base64").waitFor();
+    await lab.page
+      .getByRole("alert")
+      .getByText(/^Value: must be standard base64/)
+      .waitFor();
     await field().fill(btoa("a\r\nd"));
     await binary.uncheck();
     await save();
@@ -107,6 +110,7 @@ describe.skipIf(chromiumProgram === undefined)("changing keys", () => {
     await lab.put("store/new", "precious");
     await lab.open(`past/changes/store%2F?at=${before}`);
     await lab.button("Bring this folder back …").click();
+    await dialog().getByLabel("Keep the keys").uncheck();
     await dialog().getByText("This deletes 1 key").waitFor();
     const first = dialog().getByRole("listitem").first();
     expect(await first.textContent()).toMatch(/^delete store\/new/);
@@ -121,6 +125,7 @@ describe.skipIf(chromiumProgram === undefined)("changing keys", () => {
     await lab.put("race/a", "new");
     await lab.open(`past/changes/race%2F?at=${before}`);
     await lab.button("Bring this folder back …").click();
+    await dialog().getByLabel("Keep the keys").uncheck();
     await dialog().getByText("all at once").waitFor();
     await lab.put("race/b", "late");
     await lab.button("Bring back", dialog()).click();
@@ -128,8 +133,18 @@ describe.skipIf(chromiumProgram === undefined)("changing keys", () => {
     await dialog().getByText("delete race/b changed in the meantime").waitFor();
     expect(await lab.stored("race/a")).toMatchObject({ base64: btoa("new") });
     await lab.button("Bring back", dialog()).click();
-    await lab.page.getByText("Brought back 2 keys.").waitFor();
+    await lab.page.getByText("Brought back 1 key. Deleted 1 key.").waitFor();
     expect(await lab.stored("race/a")).toMatchObject({ base64: btoa("old") });
+  });
+
+  test("bringing a folder back follows the filter", async () => {
+    const before = await lab.putMany("some/k", 2);
+    await lab.remove("some/?prefix");
+    await lab.open(`past/changes/some%2F?at=${before}`);
+    await lab.page.getByLabel("Part of a name").fill("k0001");
+    await lab.button("Bring these back …").click();
+    await lab.button("Bring back", dialog()).click();
+    await lab.page.getByText("Brought back 1 key.", { exact: true }).waitFor();
   });
 
   test("bringing large values back says how many transactions that takes", async () => {

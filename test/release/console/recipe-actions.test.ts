@@ -19,34 +19,20 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
     return error;
   };
 
+  test.each([
+    ["Retry all dead letters …", "Retry now", "Returned 2 messages to the queue.", 2],
+    ["Purge dead letters …", "Purge", "Purged 2 messages.", 0],
+  ])("%s applies to those that its dialog has counted", async (trigger, label, done, visible) => {
+    await lab.addDeadLetters(label, "a", "b");
+    await lab.open(`queues/${label}`);
+    await lab.button(trigger).click();
+    await lab.addDeadLetters(label, "c", "d", "e");
+    await lab.button(label, dialog()).click();
+    await lab.page.getByText(done).waitFor();
+    expect(await lab.q.queue(label).state()).toMatchObject({ dead: 3, visible });
+  });
+
   describe("stop and show the difference", () => {
-    test.each([
-      ["Retry all dead letters …", "Retry now", "Returned 5 messages to the queue.", 5],
-      ["Purge dead letters …", "Purge", "Purged 5 messages.", 0],
-    ])("%s", async (trigger, label, done, visible) => {
-      await lab.addDeadLetters(label, "a", "b");
-      await lab.open(`queues/${label}`);
-      expect(await confirmAfter(trigger, label, () => lab.addDeadLetters(label, "c", "d", "e"))).toContain("now 5 instead of 2");
-      expect(await lab.q.queue(label).state()).toMatchObject({ dead: 5, visible: 0 });
-      await lab.page.reload();
-      await lab.button(trigger).click();
-      await lab.button(label, dialog()).click();
-      await lab.page.getByText(done).waitFor();
-      expect(await lab.q.queue(label).state()).toMatchObject({ dead: 0, visible });
-    });
-
-    test.each([
-      ["Retry all dead letters …", "Retry now"],
-      ["Purge dead letters …", "Purge"],
-    ])("%s, if another dead letter has taken the place of one", async (trigger, label) => {
-      const name = `swapped-${label.length}`;
-      await lab.addDeadLetters(name, "a");
-      await lab.open(`queues/${name}`);
-      const swap = () => v1("DELETE", `queues/${name}/dead`).then(() => lab.addDeadLetters(name, "b"));
-      expect(await confirmAfter(trigger, label, swap)).toContain("other dead letters have taken the place");
-      expect(await lab.q.queue(name).state()).toMatchObject({ dead: 1, visible: 0 });
-    });
-
     test("a schedule that has got another queue is not run", async () => {
       await v1("PUT", "schedules/digest", { every: "1h", queue: "drafts" });
       await lab.open("schedules");
@@ -91,16 +77,6 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
     await lab.button("Purge dead letters …").click();
     await lab.button("Purge").click();
     await lab.page.getByText("There are no dead letters.").waitFor();
-  });
-
-  test("a repeated purge with a count gets the same reply, and spares later dead letters", async () => {
-    await lab.addDeadLetters("twice", "a");
-    const path = `/v1/queues/twice/dead?count=1&revision=${(await lab.q.queue("twice").state()).revision}`;
-    const purge = async () => (await lab.shop.fetch("DELETE", path, undefined, { "idempotency-key": "k" })).json();
-    expect(await purge()).toEqual({ count: 1 });
-    await lab.addDeadLetters("twice", "b", "c");
-    expect(await purge()).toEqual({ count: 1 });
-    expect(await lab.q.queue("twice").state()).toMatchObject({ dead: 2 });
   });
 
   test("a dead letter of 300 characters can be opened", async () => {

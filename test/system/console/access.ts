@@ -135,7 +135,7 @@ export function accessSuite(lab: () => ConsoleLab): void {
       await page.getByLabel("Value").fill('it\'s "$HOME" & 100%\n');
       await paste(page.locator(".action"));
       await page.locator("[data-revision]").waitFor();
-      await page.getByText("Someone else changed this key").waitFor(); // the editor does not know that it was the same user
+      await lab().button("Discard").waitFor({ state: "detached" }); // the key has what was typed
       expect(JSON.parse(await paste(page.locator(".apart")))).toMatchObject({ results: [{ kvs: [{ value: 'it\'s "$HOME" & 100%\n' }] }] });
       await lab().button("Delete …").click();
       expect(JSON.parse(await paste(dialog))).toMatchObject({ succeeded: true });

@@ -40,6 +40,16 @@ export function daySuite(lab: () => ConsoleLab): void {
       expect(page.url()).toMatch(/\/console\/past\?at=\d+$/);
     });
 
+    test("the timeline names the member whose events it shows, and leads to those of the others", async () => {
+      const { page } = lab();
+      await lab().open("timeline");
+      const link = page.locator("[data-seen-by] a").first();
+      const other = await link.innerText();
+      await link.click();
+      await page.locator(`[data-seen-by="${other}"]`).waitFor();
+      expect(await page.locator("li[data-kind=member]", { hasText: "started with" }).first().innerText()).toContain(other);
+    });
+
     test("the timeline adds a page of older events on request", async () => {
       const { page } = lab();
       const pageOf = (time: number, next: number | null) => ({ entries: [{ time, kind: "lock", name: "a", text: `at ${time}` }], next });

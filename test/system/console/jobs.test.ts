@@ -127,6 +127,26 @@ test.skipIf(chromiumProgram === undefined)(
     await page.goto(`${server.url}/ns/shop/console/jobs`);
     expect(await row("nightly").textContent()).toMatch(/is not retried.*failed/);
 
+    // A job is also found by the name in the list, and a removed one while it has dead letters.
+    const removed = app.q.queue("jobs.removed");
+    await removed.put("");
+    await (await removed.take())[0]!.nack({ dead: true });
+    await page.reload();
+    await page.locator("[data-removed-job]").getByText("has 1 dead letter").waitFor();
+    await page.goto(`${server.url}/ns/shop/console/jobs/removed`);
+    await page.locator("tr[data-message=Dead] time").waitFor();
+
+    // The last run of a schedule is the same on both pages.
+    await app.q.schedules.run("jobs.nightly");
+    await untilTrue(async () => (await app.q.schedules.get("jobs.nightly"))?.runs[0]?.outcome === "failed", {
+      what: () => "the run fails",
+    });
+    const lastRunOn = async (place: string, within: Locator): Promise<string | null> => {
+      await page.goto(`${server.url}/ns/shop/console/${place}`);
+      return within.locator("td:has(time):has(.tag)").textContent();
+    };
+    expect(await lastRunOn("jobs", row("nightly"))).toBe(await lastRunOn("schedules", page.locator("tr[data-schedule]")));
+
     // More failures than the page reads at once.
     const imports = app.q.queue("imports");
     for (let n = 0; n < 5; n++) {

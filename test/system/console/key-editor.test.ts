@@ -32,12 +32,11 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
   const field = () => page.getByLabel("Value");
   const button = (name: string) => page.getByRole("button", { name, exact: true });
   const isRead = (route: Route): boolean => route.request().postData()!.includes('"op":"get"');
-  const conflict = () => page.getByRole("alert").filter({ hasText: "Someone else" });
+  const conflict = () => page.getByRole("alert").filter({ hasText: "While you were editing" });
 
   test("creates a key with an empty value", async () => {
     await open("empty");
-    await field().fill("x");
-    await field().fill("");
+    await field().waitFor();
     expect(await button("Download").or(button("Delete …")).count()).toBe(0);
     await button("Save").click();
     await button("Delete …").waitFor();
@@ -49,7 +48,7 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
     await open("deleted");
     await field().fill("mine");
     await fetch(`${server.url}/v1/kv/deleted`, { method: "DELETE" });
-    await conflict().getByText("deleted this key").waitFor();
+    await conflict().getByText("this key was deleted by").waitFor();
     expect(await conflict().getByRole("button").allTextContents()).toEqual(["Use theirs", "Keep mine"]);
     await button("Keep mine").click();
     await button("Save").click();
@@ -112,6 +111,59 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
     await button("Save").click();
     await button("Discard").waitFor({ state: "detached" });
     expect([await field().inputValue(), await valueOf("slow")]).toEqual(["second", "second"]);
+  });
+
+  test("asks before an earlier version replaces an edit", async () => {
+    await put("asked", "first");
+    await put("asked", "second");
+    await open("asked");
+    await field().fill("typed");
+    await button("Show earlier versions").click();
+    for (const [answer, text] of Object.entries({ Cancel: "typed", Restore: "first" })) {
+      await button("Restore").click();
+      await page.getByRole("dialog").getByRole("button", { name: answer }).click();
+      await expect.poll(() => field().inputValue()).toBe(text);
+    }
+  });
+
+  test("blames nobody for the end of a lease, or for a save whose reply was lost", async () => {
+    await put("brief?ttl=1h", "old");
+    await open("brief");
+    await field().fill("saved");
+    await page.route("**/v1/txn", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+    await button("Save").click();
+    await button("Discard").waitFor({ state: "detached" });
+    expect([await conflict().count(), await valueOf("brief")]).toEqual([0, "saved"]);
+    await field().fill("typed");
+    await put("brief?ttl=2s", "short");
+    await conflict().getByText("ended with its time to live").waitFor();
+    expect(await field().inputValue()).toBe("typed");
+  });
+
+  test("asks before a nested value of a configuration gets another type, also under the name ..", async () => {
+    const url = `${server.url}/v1/config/app/%FF..`;
+    await fetch(url, { method: "PUT", body: '{"db":{"port":5432}}' });
+    await page.goto(`${server.url}/console/config/app`);
+    await button("Edit").click();
+    await page.getByLabel("New value").fill("db:\n  port:5433");
+    await button("Publish …").click();
+    await page.getByRole("dialog").getByText("an object with a string at db").waitFor();
+    await button("Publish").click();
+    await page.getByText("Published ...").waitFor();
+    expect(await (await fetch(url)).json()).toEqual({ db: "port:5433" });
+  });
+
+  test("brings a deleted folder back beside its newer keys, and counts what it has done", async () => {
+    for (const key of ["a", "b", "Übersicht", "brief?ttl=1h"]) await put(`store/${key}`, "old");
+    await fetch(`${server.url}/v1/kv/store/?prefix`, { method: "DELETE" });
+    await put("store/new", "precious");
+    await page.goto(`${server.url}/console/past/deleted/store`);
+    await button("Bring its folder back …").first().click();
+    await button("Bring back").click();
+    await page.getByText("Brought back 3 keys. Kept 1 newer key. Left out 1 key with a time to live").waitFor();
+    expect([await valueOf("store/a"), await valueOf("store/new")]).toEqual(["old", "precious"]);
+    await page.goto(`${server.url}/console/keys/search/übersicht`);
+    await page.getByRole("link", { name: "store/Übersicht" }).waitFor();
   });
 
   test("hides unsaved changes in read-only mode, and keeps them", async () => {

@@ -115,9 +115,9 @@ export function keysSuite(lab: () => ConsoleLab): void {
       expect(await lab().valueOf("edit/me")).toBe('{\n  "a": 2,\n  "b": [],\n  "large": 12345678901234567890\n}');
 
       await value.fill("mine");
-      expect(await page.getByText("Someone else").count()).toBe(0); // the change was saved here
+      expect(await page.getByText("While you were editing").count()).toBe(0); // the change was saved here
       await lab().put("edit/me", "theirs");
-      await page.getByText("Someone else changed this key").waitFor();
+      await page.getByText("this key was changed").waitFor();
       expect(await lab().button("Save").isDisabled()).toBe(true);
       expect(await page.locator(".diff del").allTextContents()).toEqual(["- theirs\n"]);
       await lab().button("Keep mine").click();

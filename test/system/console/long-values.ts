@@ -135,7 +135,7 @@ export function longValuesSuite(lab: () => ConsoleLab, violations: (...rules: st
       await lab().button("Show unsaved changes").click();
       await page.locator(".diff ins").getByText("mine{").waitFor();
       await lab().put("long/draft", `[${LINE.trim().concat(",").repeat(5_000)}12345678901234567890]`);
-      await page.getByText("Someone else changed this key").waitFor();
+      await page.getByText("this key was changed").waitFor();
       expect(await lab().button("Save").isDisabled()).toBe(true);
       await lab().button("Use theirs").click();
       await editor().getByText("[{").waitFor();

@@ -30,6 +30,8 @@ export function pastSuite(lab: () => ConsoleLab): void {
       await row.locator(".diff del").getByText("red").waitFor();
       await page.locator('tr[data-changed="shop/size"]').getByText("deleted").waitFor();
       await lab().button("Bring this folder back …").click();
+      await dialog.getByText("2 keys become as they were").waitFor();
+      await dialog.getByLabel("Keep the keys").uncheck();
       await dialog.getByText("3 keys become as they were").waitFor();
       await dialog.locator(".diff ins").getByText("red").waitFor();
       await lab().put("shop/color", "green"); // a concurrent change
@@ -38,6 +40,8 @@ export function pastSuite(lab: () => ConsoleLab): void {
       expect(await lab().valueOf("shop/color")).toBe("green");
       await page.keyboard.press("Escape");
       await lab().button("Bring this folder back …").click();
+      await dialog.getByLabel("Keep the keys").uncheck();
+      await dialog.getByText("3 keys become as they were").waitFor();
       await lab().button("Bring back", dialog).click();
       await page.getByText("Nothing differs.").waitFor();
       expect([await lab().valueOf("shop/color"), await lab().valueOf("shop/size")]).toEqual(["red", "1"]);

@@ -119,9 +119,9 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await lab().button("Edit", limits).click();
       await text.fill('{"max": 3}');
       await app.set("limits", { max: 4 });
-      await limits.getByText("Someone else published this value").waitFor();
+      await limits.getByText("this value was changed").waitFor();
       await lab().button("Publish", limits).click();
-      await limits.getByRole("alert").filter({ hasText: "limits" }).waitFor();
+      await limits.getByRole("alert").filter({ hasText: "Nothing was changed" }).waitFor();
       expect((await app.get("limits"))?.value).toEqual({ max: 4 });
       await lab().button("Use theirs", limits).click();
       await page.getByLabel("View as").selectOption("yaml");

@@ -139,6 +139,15 @@ describe.skipIf(chromiumProgram === undefined)("the console (skipped without chr
     expect(await visible()).not.toMatch(/secret|stored value|a draft/);
   });
 
+  test("all pages are preloaded, also from an address without a final slash", async () => {
+    await page.goto(`${shop}/console`);
+    await signIn(page, "root", "pw");
+    await page.waitForURL(/\/console\/./);
+    await page.locator("link[rel=quorate-part]").first().waitFor({ state: "detached" });
+    const urls = await page.locator("link[rel=modulepreload]").evaluateAll((links) => links.map((link) => (link as HTMLLinkElement).href));
+    expect(urls.filter((url) => !url.startsWith(`${shop}/console/assets/`))).toEqual([]);
+  });
+
   test("a token that the store refuses does not sign in", async () => {
     await page.goto(`${server.url}/console/keys`);
     await button(page, "Sign in").first().click();
@@ -148,6 +157,33 @@ describe.skipIf(chromiumProgram === undefined)("the console (skipped without chr
   });
 
   describe("access", () => {
+    test("an app says whose logins it accepts, and offers nothing that it refuses", async () => {
+      await open("access/users", shop);
+      await page.locator("[data-logins]").getByRole("link", { name: "default store" }).waitFor();
+      expect(await page.getByRole("button", { name: /Add user|Change password/ }).count()).toBe(0);
+      expect(await page.locator("tr[data-user=root] button").allTextContents()).toEqual(["Grant role …"]);
+      await page.getByRole("link", { name: "Roles" }).click();
+      const owner = page.locator("tr[data-role-name=quorate-app-owner]");
+      await owner.getByText("marks this namespace as an app").waitFor();
+      expect(await owner.getByRole("button").count()).toBe(0);
+      await page.setViewportSize({ width: 1280, height: 800 });
+      const { y, height } = (await button(page, "Sign out").boundingBox())!;
+      expect(y + height).toBeLessThan(800);
+    });
+
+    test("a new token covers the keys as typed, stays after a visit to another page, and is selected without a clipboard", async () => {
+      await page.addInitScript(() => Object.defineProperty(navigator, "clipboard", { value: undefined }));
+      await open("access/tokens", shop);
+      await page.getByLabel("Name", { exact: true }).fill("50% a%2Fb/*");
+      await button(page, "Create token").click();
+      const token = (await page.locator("[data-token]").textContent())!;
+      await follow(page, "Keys");
+      await page.goBack();
+      await button(page.getByRole("region", { name: "The new token" }), "Copy").click();
+      await expect.poll(() => page.evaluate(() => String(getSelection()).trim())).toBe(token);
+      expect((await new StoreAt(shop, token).fetch("GET", `/v1/kv/${encodeURIComponent("50% a%2Fb/x")}`)).status).toBe(404);
+    });
+
     test("no role is preselected, and a role that has changed is not granted", async () => {
       await open("access/users");
       const ask = button(page.locator("tr[data-user=ann]"), "Grant role …");

@@ -1,0 +1,23 @@
+/** The problem of a job or a schedule, in its row. */
+import { RESUME_COMMAND } from "../../../core/leader/restore-keys.ts";
+import { Command, addressed } from "../commands.tsx";
+import { Excerpt } from "../excerpt.tsx";
+
+/** Whether a problem is only that all jobs of the store are paused. */
+export const isStorePause = (problem: string | null): boolean => problem?.endsWith(RESUME_COMMAND) === true;
+
+export function Problem({ text }: { readonly text: string | null }) {
+  if (text === null) return null;
+  return (
+    <small>
+      {isStorePause(text) ? (
+        <>
+          All jobs of this store are paused, by a command or because it is a copy. To resume them:{" "}
+          <Command text={addressed(RESUME_COMMAND)} />
+        </>
+      ) : (
+        <Excerpt text={text} />
+      )}
+    </small>
+  );
+}
