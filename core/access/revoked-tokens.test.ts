@@ -24,8 +24,7 @@ const DENIED = { reason: "permissionDenied" };
 let member: LocalMember;
 
 async function start(rules: number): Promise<void> {
-  member = new LocalMember();
-  await member.propose({ kind: "rules", rules });
+  member = new LocalMember(rules);
   const changes: AuthChange[] = [
     { op: "userAdd", name: "root", hash: null },
     { op: "userGrant", name: "root", role: "root" },
@@ -81,7 +80,7 @@ const UNDOING: Readonly<Record<string, (lease: LeaseId) => CommandBody>> = {
 describe.each(Object.entries(UNDOING))("%s", (_, undo) => {
   const command = (): CommandBody => undo(member.store.range(readOf(oneKey(ENTRY))).kvs[0]!.lease);
 
-  test("is refused for a user with access to all keys, and for an administrator's token, also before an upgrade is complete", async () => {
+  test("is refused for a user with access to all keys, and for an administrator's token, before it is proposed", async () => {
     await start(TENANT_STATE_VERSION - 1);
     await revoke("t");
     for (const caller of [ANN, ROOTS_TOKEN]) await expect(as(caller, command())).rejects.toMatchObject(DENIED);

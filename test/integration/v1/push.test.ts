@@ -662,9 +662,12 @@ describe("credentials and responses", () => {
     expect(kvs.map(({ value }) => value)).toEqual(kept.map((body) => `HTTP 500: ${body}`));
   });
 
-  test("stop a release before 0.4, which would not send them", async () => {
-    expect(await declare({ ...target, timeout: "1h" })).toMatchObject({ problem: null, timeoutMs: 3_600_000 });
-    expect(stored()).toMatchObject({ problem: expect.stringContaining("newer release"), timeoutMs: 300_000 });
+  test("are read from a target that 0.11 has stored with its markers", async () => {
+    await declare({ ...target, timeout: "1h" });
+    const problem = "its headers, query or timeout need a newer release: upgrade this member, or declare it again";
+    const marked = { ...stored(), problem, timeoutMs: 300_000, longTimeoutMs: 3_600_000 };
+    await storeOf("root").txn(txnOf([], [putOp(KEY, ascii(JSON.stringify(marked)))]));
+    expect((await call("GET", TARGET)).json).toMatchObject({ problem: null, timeoutMs: 3_600_000 });
   });
 });
 

@@ -1,8 +1,5 @@
-/** An idempotency key covers the headers that change the effect of a write, and records of releases before 0.4 are still recognised. */
-import { createHash } from "node:crypto";
+/** An idempotency key covers the headers that change the effect of a write. */
 import { expect, test } from "vitest";
-import { ascii } from "../../../core/bytes/bytes.ts";
-import { putOp, txnOf } from "../../../core/recipes/requests.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const KEY = { "idempotency-key": "order-17" };
@@ -44,26 +41,4 @@ test.each([PUT_KEY, POST_TXN])("a content type without an effect does not distin
     for (const type of ["application/octet-stream", method === "PUT" ? "application/x-www-form-urlencoded" : "application/json"])
       expect((await cluster.request(method, path, body, { ...KEY, "content-type": type })(0)).ok).toBe(true);
   }),
-);
-
-const sha256 = (text: string): Buffer => createHash("sha256").update(text).digest();
-
-const PUT = { success: [{ op: "put", key: "a", value: "1" }] };
-
-test.each([
-  ["/v1/txn", PUT, ""],
-  ["/v1/batch", { txns: [PUT] }, ".0"],
-])("a repeat of POST %s is recognised if a release before 0.4 has stored its session", (path, body, suffix) =>
-  V1Cluster.run(
-    async (cluster) => {
-      const client = `once ${sha256("\norder-17").toString("base64")}${suffix}`;
-      const sequence = 1 + sha256(`POST\n${path}\n\n${JSON.stringify(body)}`).readUIntBE(0, 6);
-      const command = { kind: "txn", ...txnOf([], [putOp(ascii("a"), ascii("1"))]) } as const;
-      const { revision } = await cluster.members[0]!.propose(command, { session: { client, sequence } });
-      const reply = await cluster.request("POST", path, body, KEY)(1);
-      expect([reply.status, await reply.text()]).toEqual([200, expect.not.stringContaining("problem")]);
-      expect(await cluster.sync()).toBe(revision);
-    },
-    { isOpen: true },
-  ),
 );

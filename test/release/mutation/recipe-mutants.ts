@@ -21,22 +21,10 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     detectedBy: { file: "test/integration/access/recipe-roles.test.ts", name: "each caller's addition counts once" },
   },
   {
-    id: "permission-alters-message",
-    what: "a consumer may change the body of a message",
-    edits: [{ file: "core/access/recipe-steps.ts", find: " && bodyOf(moved) === bodyOf(put)", replace: "" }],
-    detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "alter a message" },
-  },
-  {
-    id: "permission-lowers-fence",
-    what: "a caller that may only advance a fence may lower it",
-    edits: [{ file: "core/access/recipe-steps.ts", find: "BigInt(by.value) >", replace: "BigInt(by.value) !==" }],
+    id: "permission-trusts-transactions",
+    what: "a caller's own transaction may make the writes that a verb reserves for its recipe",
+    edits: [{ file: "core/access/verb-access.ts", find: "!isFromRecipe || ", replace: "" }],
     detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "lower the fence" },
-  },
-  {
-    id: "permission-opens-manual-condition",
-    what: "a producer may open a manual condition",
-    edits: [{ file: "core/access/recipe-steps.ts", find: 'return old.kind !== "manual";', replace: "return true;" }],
-    detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "open a manual condition" },
   },
   {
     id: "push-accepts-other-report",

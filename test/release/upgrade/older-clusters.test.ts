@@ -13,7 +13,7 @@ const COMPLETE = /the upgrade is complete/;
 const TOO_NEW = /newer release|too old for this cluster/;
 const TOO_OLD = /runs a release before 0\.11: upgrade all members to 0\.11 first, or stop all members/;
 /** The last release that cannot run beside this build. */
-const RELEASE_0_9 = "ac7dc8f2";
+const RELEASE_0_10 = "a0cde24e";
 
 /** The metric and `quorate doctor` agree that the hold ends in about 72 hours. */
 async function expectHoldReported(url: string): Promise<void> {
@@ -67,11 +67,11 @@ async function startOlderCluster(release: string) {
   return { cluster, env, write, restart, restartAll, untilLogged };
 }
 
-describe.skipIf(!hasRelease(RELEASE_0_9))(`a cluster of 0.9.0 (${NEEDS_HISTORY})`, () => {
+describe.skipIf(!hasRelease(RELEASE_0_10))(`a cluster of 0.10.0 (${NEEDS_HISTORY})`, () => {
   test(
     "keeps running without a member of this build, which refuses it, and is upgraded with all members stopped",
     async () => {
-      const { cluster, write, restart, restartAll, untilLogged } = await startOlderCluster(RELEASE_0_9);
+      const { cluster, write, restart, restartAll, untilLogged } = await startOlderCluster(RELEASE_0_10);
       await restart("m3", "this", false);
       await Promise.all(NAMES.map((name) => untilLogged(name, TOO_OLD)));
       await write();

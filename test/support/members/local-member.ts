@@ -35,8 +35,9 @@ export class LocalMember implements Member {
   #lastLease = 1000n;
   readonly #deadlines = new Map<LeaseId, number>();
 
-  constructor() {
-    this.store.state.setVersion(LATEST_STATE_VERSION);
+  /** @param rules its state-machine version */
+  constructor(rules = LATEST_STATE_VERSION) {
+    this.store.state.setVersion(rules);
     this.store.leaseTable.listen({
       granted: (id, ttlSeconds) => void this.#deadlines.set(id, this.#nowMs + ttlSeconds * 1000),
       revoked: (id) => void this.#deadlines.delete(id),
