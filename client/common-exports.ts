@@ -88,14 +88,13 @@ export type { BarrierState, BarrierWait, CloseOptions, Closing } from "../core/r
 export { Rendezvous } from "./locks/rendezvous.ts";
 export type { RendezvousTicket } from "../core/recipes/locks/rendezvous.ts";
 export { type Candidate, type Candidature, type ElectionState, Leadership, type Observation } from "../core/recipes/locks/election.ts";
-export { Sequence } from "./counters/counter.ts";
-export type { AddOptions, Count } from "../core/recipes/counters/counter.ts";
+export { type AddOptions, Sequence } from "./counters/counter.ts";
+export type { Count } from "../core/recipes/counters/counter.ts";
 export type { FenceCheck } from "../core/recipes/locks/fence.ts";
 export type { Progress, TaskState, WorkerState } from "../core/recipes/queues/task.ts";
 export type { Retention } from "../core/recipes/queues/topic.ts";
-export type { Rule } from "../core/recipes/counters/gcra.ts";
-export type { TakeOptions, Taken } from "../core/recipes/counters/limit.ts";
-export type { LimitState, LimitStateOptions } from "../core/recipes/counters/limit-subject.ts";
+export type { Rule } from "../core/recipes/counters/rule.ts";
+export type { LimitState, LimitStateOptions, TakeOptions, Taken } from "./counters/limit.ts";
 export * from "./counters/limiter.ts";
 export type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
 export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";

@@ -72,7 +72,7 @@ export function createV1Deps({ settings, version, onError, onNotice }: MemberOpt
     version,
     commit: COMMIT,
     nextTick,
-    leasePolicy: new QuietLeases(replica, settings.quotaBytes),
+    leasePolicy: new QuietLeases(replica),
     outbound: workerOutbound(settings, subrequests),
     prober: workerProber(settings, subrequests),
   };

@@ -81,7 +81,8 @@ async function replace(
     if (stores++ > 0) throw errUnsupported("the snapshot contains namespaces: save and restore each one alone");
     return new RestoredVersions(storage.sql, options, raise.bump === 0 && replica.store.revision <= options.revision);
   };
-  const { header, versions, leases, sessions, auth: savedAuth } = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
+  const read = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
+  const { header, versions, leases, sessions, subjects, auth: savedAuth } = read;
   const { revision: revisionBefore, clockMs, rules, index } = header;
   const jobOptions = { revision: revisionBefore, isCopy: await isCopy(header.clusterId) };
   const [seen, appliedIndex] = [replica.store.revision, replica.status().appliedIndex];
@@ -99,6 +100,7 @@ async function replace(
       if (revision > revisionBefore) state.versions.raiseRevision(revision);
       state.leases.adopt(leases);
       state.sessions.adopt(sessions);
+      state.subjects.adopt(subjects);
       // Alarms are dropped, because they refer to members and disks of the previous cluster.
       state.save({ appliedIndex: Math.max(appliedIndex, index), clockMs, alarms: [], auth, rules });
       const restored = openState(storage);

@@ -27,13 +27,19 @@ export const LIVE = "h";
 export const REVISIONS = "i";
 /** Key and revision: the version. */
 export const VERSIONS = "j";
+/** Subject of a rate limit: when it is due, and its usages. This section and the next have no row format. */
+export const SUBJECTS = "k";
+/** That time and the subject, without a value. An index of SUBJECTS. */
+export const SUBJECTS_DUE = "l";
 
 /** The first key after a section. */
 export const endOf = (section: string): string => String.fromCharCode(section.charCodeAt(0) + 1);
 
 /** All keys are at least FIRST_KEY, and below END_KEY. */
 export const FIRST_KEY = TOTALS;
-export const END_KEY = endOf(VERSIONS);
+export const END_KEY = endOf(SUBJECTS_DUE);
+/** Keys from here on are always in pages. */
+export const ROWS_END = endOf(VERSIONS);
 
 /** The keys from `from` up to, but not including, `to`. */
 export interface Span {

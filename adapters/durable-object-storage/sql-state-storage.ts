@@ -3,8 +3,9 @@
  * at startup, and again after a transaction was rolled back.
  */
 import type { Alarm } from "../../core/store/command.ts";
+import { NO_SUBJECTS } from "../../core/store/counters/subject-table.ts";
 import { FIRST_STATE_VERSION, LATEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "../../core/store/state-machine-version.ts";
-import type { StateMetadata, StateStorage } from "../../core/store/state-storage-port.ts";
+import type { StateMetadata, StateStorage, SubjectTotals } from "../../core/store/state-storage-port.ts";
 import { TOTALS } from "./entries.ts";
 import { readMetadata, removeMetadata, writeMetadata } from "./metadata.ts";
 import type { PagingLimits } from "./paged-entries.ts";
@@ -12,6 +13,7 @@ import { errUnknownVersion, markStateVersion } from "./schema.ts";
 import type { SqlTransactions } from "./sql-database.ts";
 import { type LeaseTotals, NO_LEASES, SqlLeaseTable } from "./sql-lease-table.ts";
 import { NO_SESSIONS, type SessionTotals, SqlSessionTable } from "./sql-session-table.ts";
+import { SqlSubjectTable } from "./sql-subject-table.ts";
 import { NO_VERSIONS, SqlVersionStore, type VersionTotals } from "./sql-version-store.ts";
 import { Tables } from "./tables.ts";
 
@@ -21,6 +23,8 @@ interface Totals {
   readonly versions: VersionTotals;
   readonly leases: LeaseTotals;
   readonly sessions: SessionTotals;
+  /** Absent if there are none. */
+  readonly subjects?: SubjectTotals;
   /** The state-machine version (core/store/state-machine-version.ts). Absent for version 1. */
   readonly rules?: number;
   /** The highest version that the writing release supports, and since when. Releases before 0.2 drop the field, revealing a downgrade. */
@@ -41,6 +45,7 @@ export class SqlStateStorage implements StateStorage {
   readonly versions: SqlVersionStore;
   readonly leases: SqlLeaseTable;
   readonly sessions: SqlSessionTable;
+  readonly subjects: SqlSubjectTable;
   #position = { appliedIndex: 0, clockMs: 0 };
   /** Alarms and users in their stored form. */
   #alarms = "[]";
@@ -55,6 +60,7 @@ export class SqlStateStorage implements StateStorage {
     this.versions = new SqlVersionStore(this.tables, (work) => this.#transact(work));
     this.leases = new SqlLeaseTable(this.tables);
     this.sessions = new SqlSessionTable(this.tables);
+    this.subjects = new SqlSubjectTable(this.tables);
   }
 
   /** Runs `work` in a transaction that belongs to no command. */
@@ -80,11 +86,12 @@ export class SqlStateStorage implements StateStorage {
     this.tables.load();
     const text = this.tables.get(TOTALS);
     const totals = text === undefined ? EMPTY_TOTALS : (JSON.parse(text) as Totals);
-    const { appliedIndex, clockMs, versions, leases, sessions, rules = FIRST_STATE_VERSION, known } = totals;
+    const { appliedIndex, clockMs, versions, leases, sessions, subjects = NO_SUBJECTS, rules = FIRST_STATE_VERSION, known } = totals;
     if (rules > LATEST_STATE_VERSION) throw errUnknownVersion(rules);
     this.versions.setTotals(versions);
     this.leases.setTotals(leases);
     this.sessions.setTotals(sessions);
+    this.subjects.totals = subjects;
     this.#position = { appliedIndex, clockMs };
     this.#version = rules;
     if (known?.rules === LATEST_STATE_VERSION) this.#supported = known; // otherwise keep one that is not stored yet
@@ -120,6 +127,7 @@ export class SqlStateStorage implements StateStorage {
       versions: this.versions.totals(),
       leases: this.leases.totals(),
       sessions: this.sessions.totals(),
+      ...(this.subjects.totals.size === 0 ? {} : { subjects: this.subjects.totals }),
       ...(this.#version === FIRST_STATE_VERSION ? {} : { rules: this.#version }),
       ...(this.#supported === undefined ? {} : { known: this.#supported }),
     };

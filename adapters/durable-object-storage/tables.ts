@@ -1,9 +1,9 @@
 /**
  * The entries of a namespace, in whichever format they are. Keys below the *boundary* are in pages, and the others in rows. Migrating moves
- * the boundary from the first key to the end, in steps between which the store keeps serving and may restart.
+ * the boundary from the first key to `ROWS_END`, in steps between which the store keeps serving and may restart.
  */
 import { errStopped } from "../../core/errors.ts";
-import { END_KEY, type Entry, FIRST_KEY, type SortedEntries, type Span, VERSIONS, endOf } from "./entries.ts";
+import { type Entry, FIRST_KEY, ROWS_END, type SortedEntries, type Span, VERSIONS, endOf } from "./entries.ts";
 import { readMetadata, removeMetadata, writeMetadata } from "./metadata.ts";
 import { PAGING_LIMITS, PagedEntries, type PagingLimits } from "./paged-entries.ts";
 import { RowEntries } from "./row-entries.ts";
@@ -49,7 +49,7 @@ export class Tables {
     this.#state = "failed";
     this.#hasPagedFormat = hasPagedFormat(sql);
     const stored = this.#hasPagedFormat ? readMetadata(sql, BOUNDARY) : JSON.stringify(FIRST_KEY);
-    this.#boundary = stored === undefined ? END_KEY : (JSON.parse(stored) as string);
+    this.#boundary = stored === undefined ? ROWS_END : (JSON.parse(stored) as string);
     if (this.#hasPagedFormat) this.#paged.load();
     this.#loads++;
     this.#isAsLoaded = true;
@@ -72,7 +72,7 @@ export class Tables {
 
   #formatOf(key: string): SortedEntries {
     this.#checkOpen();
-    return key < this.#boundary ? this.#paged : this.#rows;
+    return key < this.#boundary || key >= ROWS_END ? this.#paged : this.#rows;
   }
 
   get(key: string): string | undefined {
@@ -172,7 +172,17 @@ export class Tables {
 
   /** Whether some entries are in the row format. */
   get hasRows(): boolean {
-    return this.#boundary !== END_KEY;
+    return this.#boundary !== ROWS_END;
+  }
+
+  /** Begins the migration, unless it has begun. Call this in a transaction, before writing an entry that has no row format. */
+  requirePages(): void {
+    if (this.#hasPagedFormat) return;
+    this.#isAsLoaded = false;
+    createPageTables(this.#db.sql);
+    writeMetadata(this.#db.sql, BOUNDARY, JSON.stringify(this.#boundary));
+    this.#paged.load();
+    this.#hasPagedFormat = true;
   }
 
   /** Moves the next entries from rows to pages, in one transaction. */
@@ -182,11 +192,7 @@ export class Tables {
     const { sql } = this.#db;
     this.#isAsLoaded = false;
     this.#transact(() => {
-      if (!this.#hasPagedFormat) {
-        createPageTables(sql);
-        this.#paged.load();
-        this.#hasPagedFormat = true;
-      }
+      this.requirePages();
       this.#copyEntries(entriesMax);
       this.#paged.checkpoint();
       if (this.hasRows) return writeMetadata(sql, BOUNDARY, JSON.stringify(this.#boundary));

@@ -1,34 +1,47 @@
 /** Counters, to which a client adds with one request. See core/recipes/counters/counter.ts. */
-import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
-import { type AddOptions, type Count, setCounterBy } from "../../core/recipes/counters/counter.ts";
+import type { AsOf, OnceOptions, RecipeContext } from "../../core/recipes/client-port.ts";
+import { type Count, setCounterBy } from "../../core/recipes/counters/counter.ts";
 import { checkCount } from "../../core/recipes/counters/limit.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
 import { withJson } from "../../core/recipes/with-json.ts";
 import { SharedRequests } from "../operations/shared-requests.ts";
-import { runOperation } from "../operations/operation.ts";
+import { runOperation, serverOf } from "../operations/operation.ts";
 import { callOf } from "../wire/calls.ts";
 import { putOnce } from "../operations/put-once.ts";
 import { retriedIfRecognized } from "../wire/request-id.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
+/** Options of an addition to a counter. */
+export interface AddOptions extends OnceOptions {
+  /** Lower bound. An add that would go below it is rejected and changes nothing. */
+  min?: bigint | undefined;
+  /** Upper bound. An add that would go above it is rejected and changes nothing. */
+  max?: bigint | undefined;
+  /** Spreads the counter over this many keys, at most 256. The result is then the total of one shard only. A busy counter does not need it. */
+  shards?: number | undefined;
+}
+
 /**
  * Adds to a counter and returns the total. After an error with an unknown outcome, calling it again can add twice, unless both calls have
  * the same `idempotencyKey`.
- * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `contended`, `badField`
+ * @throws QuorateError `conflict` if a bound would be crossed, or the stored value is not a number; `badField`
  */
 export function addToCounter(context: RecipeContext, name: string, n: bigint, options: AddOptions = {}): Promise<Count> {
   refuseUnknown("counter.add", options, ["min", "max", "shards", "idempotencyKey", "signal"]);
-  return runOperation("addToCounter", [context, name, n, options], async (store) => {
-    const { min, max, shards, idempotencyKey, signal } = options;
-    const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
-    const call = callOf<{ value: number | string } & AsOf>("POST", `/v1/counters/${segmentOf(name)}`, "value", message, {
-      ...retriedIfRecognized(context.host, idempotencyKey),
-      batchable: true,
-    });
-    const { value, revision } = await store.call(call, signal);
-    return withJson({ value: BigInt(value), revision });
+  return sendAdd(context, name, n, options);
+}
+
+async function sendAdd(context: RecipeContext, name: string, n: bigint, options: AddOptions): Promise<Count> {
+  const store = serverOf(context, "addToCounter");
+  const { min, max, shards, idempotencyKey, signal } = options;
+  const message = { add: `${n}`, min: min?.toString(), max: max?.toString(), shards };
+  const call = callOf<{ value: number | string } & AsOf>("POST", `/v1/counters/${segmentOf(name)}`, "value", message, {
+    ...retriedIfRecognized(context.host, idempotencyKey),
+    batchable: true,
   });
+  const { value, revision } = await store.call(call, signal);
+  return withJson({ value: BigInt(value), revision });
 }
 
 /**

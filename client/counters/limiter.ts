@@ -3,14 +3,12 @@ import { BoundedMap } from "../../core/bounded-map.ts";
 import { errBadField } from "../../core/errors.ts";
 import type { CallOptions, ReadOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { type Duration, milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
-import { type Arrival, type Rule, rateOf, take } from "../../core/recipes/counters/gcra.ts";
-import { checkCount, setLimit, refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
-import type { LimitState } from "../../core/recipes/counters/limit-subject.ts";
+import { checkCount, refuseUnknownInRule } from "../../core/recipes/counters/limit.ts";
+import { type Rule, rateOf } from "../../core/recipes/counters/rule.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
+import { type Arrival, take } from "../../core/store/counters/gcra.ts";
 import { SharedRequests } from "../operations/shared-requests.ts";
-import { deleteLimit } from "../operations/deletion.ts";
-import { takeFromLimit } from "./limit.ts";
-import { limitState, resetSubject } from "./limit-subject.ts";
+import { type LimitState, deleteLimit, limitState, resetLimit, setLimit, takeFromLimit } from "./limit.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 import { CallOrder } from "../operations/call-order.ts";
 
@@ -91,14 +89,14 @@ export class Limiter {
     refuseOptions("limiter.take", n, signal, arguments[3]);
     const { reserve } = this.#options;
     checkCount(n, "n"); // before any are taken from a block
-    if (reserve === undefined) return this.#request(subject, n, n, signal);
+    if (reserve === undefined) return this.#request(subject, n, 1, signal);
     return this.#inFlight.run(subject, {
       tryLocally: (awaited) => {
         // If the shared request has timed out, this call does not wait again.
         const cause = awaited?.status === "fulfilled" ? awaited.value.cause : undefined;
         return this.#spend(subject, n) ?? (cause && this.#withoutStore(subject, n, cause));
       },
-      send: () => this.#request(subject, n, Math.max(n, reserve), signal),
+      send: () => this.#request(subject, n, reserve, signal),
       signal,
     });
   }
@@ -121,7 +119,7 @@ export class Limiter {
   /** Makes the whole burst of a subject available again. A scoped token needs the verb `manage`. */
   async reset(subject: string, options?: CallOptions): Promise<void> {
     const block = this.#blocks.get(subject);
-    await resetSubject(this.#context, this.#name, subject, options);
+    await resetLimit(this.#context, this.#name, subject, options);
     this.#discard(subject, block);
     this.#local.delete(subject);
   }
@@ -140,35 +138,50 @@ export class Limiter {
   }
 
   #spend(subject: string, n: number): LimiterAnswer | undefined {
-    const block = this.#blocks.get(subject);
-    if (block === undefined) return undefined;
-    if (block.untilMs <= this.#context.host.monotonicMs()) {
-      this.#blocks.delete(subject);
-      return undefined;
-    }
-    if (block.left < n) return undefined;
+    const block = this.#validBlock(subject);
+    if (block === undefined || block.left < n) return undefined;
     block.left -= n;
     return { ok: true, remaining: block.left + block.beyond, retryAfterMs: 0, by: "store" };
   }
 
+  #validBlock(subject: string): Block | undefined {
+    const block = this.#blocks.get(subject);
+    if (block === undefined || block.untilMs > this.#context.host.monotonicMs()) return block;
+    this.#blocks.delete(subject);
+    return undefined;
+  }
+
+  /** Asks the store for what the rest of the last block lacks. That rest is set aside meanwhile, so that no other call spends it. */
   async #request(subject: string, n: number, reserve: number, signal: AbortSignal | undefined): Promise<LimiterAnswer> {
     const { host } = this.#context;
     const sentMs = host.monotonicMs();
-    try {
-      const until = sentMs + this.#timeoutMs;
-      const { ok, taken, remaining, retryAfterMs } = await takeFromLimit(this.#context, this.#name, subject, {
-        n,
-        reserve,
+    const ask = (count: number) =>
+      takeFromLimit(this.#context, this.#name, subject, {
+        n: count,
+        reserve: Math.max(count, reserve),
         rule: this.#rule,
         signal,
-        until,
+        until: sentMs + this.#timeoutMs,
       });
+    const last = this.#validBlock(subject);
+    let rest = last?.left ?? 0;
+    if (last !== undefined) last.left = 0;
+    try {
+      let result = await ask(n - rest);
+      // `retryAfterMs` must not count on tokens that have expired by then.
+      if (!result.ok && rest > 0 && host.monotonicMs() + result.retryAfterMs >= last!.untilMs) result = await ask(n);
+      const { ok, taken, remaining, retryAfterMs } = result;
+      if (!ok) return { ok, remaining: remaining + rest, retryAfterMs, by: "store" };
+      const left = rest + taken - n;
+      rest = 0;
       // Counted from before the request, because the store took them later.
-      if (taken > n) this.#blocks.set(subject, { left: taken - n, untilMs: sentMs + this.#forMs, beyond: remaining });
-      return { ok, remaining: remaining + Math.max(taken - n, 0), retryAfterMs, by: "store" };
+      if (left > 0) this.#blocks.set(subject, { left, untilMs: sentMs + this.#forMs, beyond: remaining });
+      return { ok, remaining: remaining + left, retryAfterMs, by: "store" };
     } catch (error) {
       if (!isTransient(error)) throw error;
       return this.#withoutStore(subject, n, error as Error);
+    } finally {
+      if (last !== undefined) last.left += rest;
     }
   }
 

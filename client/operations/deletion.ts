@@ -1,4 +1,4 @@
-/** Deletes queues, topics, semaphores and rate limits, with one request each. See core/recipes/deletion.ts. */
+/** Deletes queues, topics and semaphores, with one request each. See core/recipes/deletion.ts. */
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import type { DeleteSemaphoreOptions } from "../../core/recipes/deletion.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
@@ -32,14 +32,6 @@ export async function deleteSemaphore(context: RecipeContext, name: string, opti
   refuseUnknown("semaphore.delete", options, ["force", "signal"]);
   return runOperation("deleteSemaphore", [context, name, options], (store) =>
     sendDelete(context, store, pathWith(`/v1/semaphores/${segmentOf(name)}`, { force: options.force }), options),
-  );
-}
-
-/** Deletes the rule of a rate limit, and what all its subjects have taken. */
-export async function deleteLimit(context: RecipeContext, name: string, options: CallOptions = {}): Promise<void> {
-  refuseUnknown("limiter.delete", options, ["signal"]);
-  return runOperation("deleteLimit", [context, name, options], (store) =>
-    sendDelete(context, store, `/v1/limits/${segmentOf(name)}/.rule`, options),
   );
 }
 

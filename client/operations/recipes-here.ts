@@ -12,14 +12,12 @@ export { acknowledge, extendMessage, rejectMessage } from "../../core/recipes/qu
 export { purgeDead, queueState, redriveDead } from "../../core/recipes/queues/queue-state.ts";
 export { readGate, removeGate, setGate } from "../../core/recipes/queues/queue-gate.ts";
 export { runSchedule } from "../../core/recipes/queues/schedule.ts";
-export { deleteLimit, deleteQueue, deleteSemaphore, deleteTopic } from "../../core/recipes/deletion.ts";
-export { addToCounter, setCounter } from "../../core/recipes/counters/counter.ts";
+export { deleteQueue, deleteSemaphore, deleteTopic } from "../../core/recipes/deletion.ts";
+export { setCounter } from "../../core/recipes/counters/counter.ts";
 export { directTask } from "../../core/recipes/queues/task.ts";
-export { resetLimit, takeFromLimit } from "../../core/recipes/counters/limit.ts";
 export { register, unregister } from "../../core/recipes/registry/registration.ts";
 export { checkFence } from "../../core/recipes/locks/fence.ts";
 export { publishConfig, rollBackConfig } from "../../core/recipes/config/config.ts";
 export { acknowledgeConfig } from "../../core/recipes/config/rollout.ts";
 export { pickNode } from "../../core/recipes/registry/pools.ts";
 export { pickInstance } from "../../core/recipes/registry/services.ts";
-export { limitState } from "../../core/recipes/counters/limit-subject.ts";

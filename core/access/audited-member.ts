@@ -9,6 +9,7 @@ import type { AuditedAction, Member, PeerInfo, ProposalAttributes, ClusterChange
 import type { AuthChange } from "../store/auth/auth-change.ts";
 import { touchCommand } from "../store/auth/touched-keys.ts";
 import type { Applied, CommandBody, KeyRange, ResultOf } from "../store/command.ts";
+import type { DecisionResult } from "../store/counters/counter-command.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { someKeysOf } from "../store/lease/lease-keys.ts";
 import type { StoreView } from "../store/store-view.ts";
@@ -99,12 +100,13 @@ export class AuditedMember extends ForwardingMember implements RequestAudit {
     }
   }
 
-  /** @returns undefined for a transaction that wrote nothing */
+  /** @returns undefined for a transaction or a counter command that wrote nothing */
   #written(body: CommandBody, result: unknown): Written | undefined {
     const operation = operationOf(body);
     if (body.kind === "auth") return { operation, subject: "name" in body.change ? body.change.name : "", ...grantOf(body.change) };
     if (body.kind === "compact") return { operation, subject: String(body.revision) };
     if (body.kind === "alarm") return { operation, subject: `${body.action} ${body.alarm.alarm}` };
+    if (isCounterCommand(body) && result !== undefined && (result as Partial<DecisionResult>).ok !== true) return undefined;
     const subject = body.kind === "leaseGrant" || body.kind === "leaseRevoke" ? { subject: body.id } : {};
     const keys: (string | readonly [string, string])[] = [];
     let bytes = 0;
@@ -153,8 +155,11 @@ export class AuditedMember extends ForwardingMember implements RequestAudit {
 /** The name of a command in audit records. */
 export function operationOf(body: CommandBody): string {
   if (body.kind === "auth") return body.change.op;
+  if (isCounterCommand(body)) return "txn"; // as during the upgrade hold
   return body.kind === "v2" ? `v2 ${body.method}` : body.kind;
 }
+
+const isCounterCommand = ({ kind }: CommandBody): boolean => kind === "add" || kind === "take";
 
 /** What is granted or revoked. Fields are picked by name, because other changes contain password hashes, tokens and keys. */
 function grantOf(change: AuthChange): Partial<Written> {

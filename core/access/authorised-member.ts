@@ -35,12 +35,14 @@ const SCOPED_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["k
   "append",
   "delete",
   "txn",
+  "add",
+  "take",
   "v2",
   "leaseGrant",
   "leaseRevoke",
 ]);
 /** Commands that require key permissions. Others require the role `root`, and for them the age of the token does not matter, as in etcd. */
-const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>(["put", "append", "delete", "txn"]);
+const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind"]>(["put", "append", "delete", "txn", "add", "take"]);
 
 export class AuthorisedMember extends ForwardingMember {
   readonly #caller: Caller;

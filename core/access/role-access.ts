@@ -23,6 +23,8 @@ const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind
   "append",
   "delete",
   "txn",
+  "add",
+  "take",
   "v2",
   "leaseRevoke",
 ]);

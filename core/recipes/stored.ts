@@ -4,10 +4,12 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
-import { type QuorateError, errConflict } from "../errors.ts";
 import { NESTING_MAX } from "../json-text.ts";
 import type { KeyValue } from "../store/command.ts";
+import { errForeignValue } from "../store/counters/foreign-value.ts";
 import type { RecipeContext } from "./client-port.ts";
+
+export { errForeignValue };
 
 /** `isNestedDeeper` would be quicker, but this is part of the client, where it costs too many bytes. */
 const isDeeper = (value: unknown, max: number): boolean =>
@@ -29,11 +31,6 @@ export function jsonOf(value: Bytes, parse: Parse = JSON.parse): { readonly json
 export function objectIn(value: Bytes, parse?: Parse): Record<string, unknown> | undefined {
   const fields = jsonOf(value, parse)?.json;
   return typeof fields === "object" && fields !== null && !Array.isArray(fields) ? (fields as Record<string, unknown>) : undefined;
-}
-
-/** The error for a key with a value that its recipe has not written. @param what the value should be */
-export function errForeignValue({ key }: Pick<KeyValue, "key">, what: string): QuorateError {
-  return errConflict(`${key} does not hold ${what}: delete it, or set it again`, { key });
 }
 
 /**

@@ -36,6 +36,10 @@ import { KeyspaceStats } from "./stats.ts";
 import type { LeaderRequests } from "./cluster/leader-requests.ts";
 
 const BUDGET_CHECK_MS = 10_000;
+/** Takes delete the subjects of rate limits that are due. The leader does so for those that have been due for this long. */
+const SUBJECTS_OVERDUE_MS = 10_000;
+/** A store in a database pays for each write, so it leaves up to this many subjects to later takes, unless it is full. */
+const IDLE_SUBJECTS_MAX = 1_000;
 
 /** What the replica provides to all its keyspaces. */
 export interface KeyspaceHost
@@ -92,6 +96,8 @@ export class Keyspace extends ForwardingCluster implements Member {
   #isDropped = false;
   #budgetCheckedAt = -Infinity;
   #holdReportedAt = -Infinity;
+  /** When to look for overdue subjects again; never while they are being deleted. */
+  #expireSubjectsAt = -Infinity;
   #holds = new HistoryHolds();
 
   constructor(host: KeyspaceHost, { name, store, deadlines = new LeaseClock(), onCommit }: KeyspaceOptions) {
@@ -261,12 +267,29 @@ export class Keyspace extends ForwardingCluster implements Member {
     while (!this.store.compactStep(COMPACTION_SLICE)) await this.#host.pause();
   }
 
-  /** Periodic work on the leader: lease expiry and automatic compaction. */
+  /** Periodic work on the leader: expiry of leases and subjects, and automatic compaction. */
   lead(term: Term, now: number, elapsed: number): void {
     this.lessor.lead(term, now, elapsed);
     if (!this.exists) return; // a compaction would create it
+    if (now >= this.#expireSubjectsAt) this.#expireSubjects(now);
     const revision = this.#autoCompaction.due(now, this.store.revision, this.store.compactedRevision) ?? this.#checkBudget(now);
     if (revision !== undefined) this.#background("automatic compaction", () => this.propose({ kind: "compact", revision }));
+  }
+
+  #expireSubjects(now: number): void {
+    const { counters, isPersistent } = this.store;
+    const timestampMs = (): number => this.time() + this.aheadMs();
+    this.#expireSubjectsAt = now + SUBJECTS_OVERDUE_MS;
+    if (isPersistent && counters.subjects.size <= IDLE_SUBJECTS_MAX && this.store.alarms().length === 0) return;
+    if (!counters.isDue(timestampMs() - SUBJECTS_OVERDUE_MS)) return;
+    this.#expireSubjectsAt = Infinity;
+    this.#background("expiry of the subjects of rate limits", async () => {
+      try {
+        while (!this.forwarding.isFollower() && counters.isDue(timestampMs())) await this.propose({ kind: "expireSubjects" });
+      } finally {
+        this.#expireSubjectsAt = now + SUBJECTS_OVERDUE_MS;
+      }
+    });
   }
 
   /** Periodic work on every member. */

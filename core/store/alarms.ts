@@ -57,6 +57,8 @@ export function mayGrow(command: CommandBody): boolean {
     case "put":
     case "append":
     case "leaseGrant":
+    case "add":
+    case "take":
       return true;
     case "txn":
       return txnMayGrow(command);

@@ -30,6 +30,7 @@ import {
   commandWithin,
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
+import type { AddCommand, CounterCommand, TakeCommand } from "./counters/counter-command.ts";
 import type { NamespaceChange } from "./namespace-change.ts";
 import { numberOf } from "./numbered-names.ts";
 import { LATEST_STATE_VERSION } from "./state-machine-version.ts";
@@ -83,6 +84,9 @@ const KINDS = [
   "request",
   "namespaceChange",
   "raise",
+  "add",
+  "take",
+  "expireSubjects",
 ] as const;
 const REQUEST_ACTIONS = ["claim", "record", "release", "refuse"] as const;
 const OPERATIONS = ["range", "put", "append", "delete", "txn"] as const;
@@ -182,6 +186,7 @@ function sizeGuess(command: StoreCommand): number {
 
 function hasContentType(command: StoreCommand): boolean {
   if (command.kind === "put" || command.kind === "append") return command.contentType !== undefined;
+  if (command.kind === "add" || command.kind === "take") return command.conditions !== undefined && txnHasContentType(command.conditions);
   return command.kind === "txn" && txnHasContentType(command);
 }
 
@@ -217,6 +222,12 @@ function fieldCount(command: StoreCommand, typed: boolean): number {
     case "leaseCheckpoint":
     case "request":
       return 2;
+    case "add":
+      return 5;
+    case "take":
+      return 6;
+    case "expireSubjects":
+      return 0;
     case "v2":
       return 8;
   }
@@ -264,6 +275,14 @@ function writeBody(writer: MsgpackWriter, command: StoreCommand, typed: boolean)
     case "request":
       writer.number(numberOf(REQUEST_ACTIONS, command.action));
       return writer.bytes(command.text);
+    case "add":
+      writeAdd(writer, command);
+      return writeConditions(writer, command, typed);
+    case "take":
+      writeTake(writer, command);
+      return writeConditions(writer, command, typed);
+    case "expireSubjects":
+      return;
     case "hashVerify":
       writer.number(command.index);
       writer.number(command.hash);
@@ -367,6 +386,32 @@ function writeOperation(writer: MsgpackWriter, operation: Operation, depth: numb
     case "txn":
       return writeTxn(writer, operation, depth + 1, typed);
   }
+}
+
+function writeAdd(writer: MsgpackWriter, { key, amount, min, max }: AddCommand): void {
+  writer.bytes(key);
+  for (const number of [amount, min, max]) {
+    if (number === null) writer.nil();
+    else writer.bytes(ascii(number));
+  }
+}
+
+function writeTake(writer: MsgpackWriter, { key, n, reserve, rate, mayOverride }: TakeCommand): void {
+  writer.bytes(key);
+  writer.number(n);
+  writer.number(reserve);
+  if (rate === null) writer.nil();
+  else {
+    writer.array(3);
+    for (const number of [rate.limit, rate.perMs, rate.burst]) writer.number(number);
+  }
+  writer.boolean(mayOverride);
+}
+
+function writeConditions(writer: MsgpackWriter, { conditions }: CounterCommand, typed: boolean): void {
+  if (conditions === undefined) return writer.nil();
+  writer.array(3);
+  writeTxn(writer, conditions, 0, typed);
 }
 
 function writeV2(writer: MsgpackWriter, command: V2Command): void {
@@ -510,6 +555,12 @@ function readBody(reader: MsgpackReader, kind: StoreCommand["kind"], typed: bool
       return { kind, rules: readStateVersion(reader) };
     case "request":
       return { kind, action: nameOf(REQUEST_ACTIONS, reader.number(), "request action"), text: reader.bytes() };
+    case "add":
+      return withConditions(reader, readAdd(reader), typed);
+    case "take":
+      return withConditions(reader, readTake(reader), typed);
+    case "expireSubjects":
+      return { kind };
   }
 }
 
@@ -634,6 +685,28 @@ function readOperation(reader: MsgpackReader, fields: number, number: number, de
     case "txn":
       return ofOp(op, readTxn(reader, depth + 1, typed));
   }
+}
+
+function readAdd(reader: MsgpackReader): AddCommand {
+  const bound = (): string | null => (reader.isNil() ? null : reader.bytes());
+  return { kind: "add", key: reader.bytes(), amount: reader.bytes(), min: bound(), max: bound() };
+}
+
+function readTake(reader: MsgpackReader): TakeCommand {
+  const [key, n, reserve] = [reader.bytes(), reader.number(), reader.number()];
+  const rate = isTriple(reader, "a rule") ? { limit: reader.number(), perMs: reader.number(), burst: reader.number() } : null;
+  return { kind: "take", key, n, reserve, rate, mayOverride: reader.boolean() };
+}
+
+function withConditions(reader: MsgpackReader, command: CounterCommand, typed: boolean): CounterCommand {
+  return isTriple(reader, "conditions") ? { ...command, conditions: readTxn(reader, 0, typed) } : command;
+}
+
+/** Reads the head of an array of three fields. @returns false for nil */
+function isTriple(reader: MsgpackReader, what: string): boolean {
+  if (reader.isNil()) return false;
+  if (reader.array() !== 3) throw errMalformed(`${what} must have three fields`);
+  return true;
 }
 
 function readV2(reader: MsgpackReader): V2Command {

@@ -1,6 +1,7 @@
 /** Admission policy of a proposer. None of this is replicated behaviour, so it may differ between members and releases. */
 import { isQuorateError, errTooManyRequests } from "../errors.ts";
 import type { StoreCommand, CommandSession } from "./command.ts";
+import { shardsOf } from "./counters/counters.ts";
 import { deletionCost, deletionsOf } from "./deletions.ts";
 import { writableBy } from "./invariants.ts";
 import { checkTxnCost, txnCost } from "./mvcc/txn-cost.ts";
@@ -19,6 +20,7 @@ export class CommandCost {
   estimate(command: StoreCommand): number {
     const { auth, versions, context } = this.#state;
     if (command.kind === "auth") return auth.costOf(command.change);
+    if (command.kind === "add") return versions.count(shardsOf(command.key));
     const scanned = command.kind === "txn" ? txnCost(command, versions) : 0;
     return scanned + deletionCost(command, context) + oldValuesCost(command, versions);
   }

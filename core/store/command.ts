@@ -5,6 +5,7 @@
 import type { NamespaceChange } from "./namespace-change.ts";
 import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange, CommandAuth } from "./auth/auth-change.ts";
+import type { CounterCommand, DecisionResult } from "./counters/counter-command.ts";
 import type { V2Command, V2Result } from "./v2-tree/v2-command.ts";
 import type { QuorateError } from "../errors.ts";
 import type { Steps } from "../flow/steps.ts";
@@ -205,6 +206,9 @@ export type StoreCommand =
   | { readonly kind: "alarm"; readonly action: "activate" | "deactivate"; readonly alarm: Alarm }
   | ({ readonly kind: "v2" } & V2Command)
   | RequestCommand
+  | CounterCommand
+  /** Deletes subjects of rate limits whose tokens are back, up to a fixed number. Since state-machine version 9. */
+  | { readonly kind: "expireSubjects" }
   /** Only for the default store. Its proposer checks the permission. Since state-machine version 8. */
   | { readonly kind: "namespaceChange"; readonly change: NamespaceChange }
   /** Written only by a restore, see runtime-node/snapshot/new-cluster.ts. Raises all stores to at least this revision, without history. */
@@ -352,6 +356,7 @@ export type Result =
   | Done
   | V2Result
   | NamespaceResult
+  | DecisionResult
   | RequestResult;
 
 interface Results {
@@ -368,6 +373,10 @@ interface Results {
   hashVerify: Done;
   alarm: AlarmResult;
   v2: V2Result;
+  /** A repeat gets the record of its request, and a failed condition the result of `conditions`. */
+  add: DecisionResult | RequestResult | TxnResult;
+  take: DecisionResult | RequestResult | TxnResult;
+  expireSubjects: Done;
   raise: Done;
   rules: Done;
   namespaceChange: NamespaceResult;

@@ -9,7 +9,7 @@ import { type AuthState, hashAuth } from "./auth/auth-state.ts";
 import type { Alarm } from "./command.ts";
 import { FIRST_STATE_VERSION } from "./state-machine-version.ts";
 import { finishHash, hashBytes, hashNumber } from "./mvcc/version.ts";
-import type { Lease } from "./state-storage-port.ts";
+import type { Lease, SubjectTotals } from "./state-storage-port.ts";
 
 /** Number of leases that are hashed at once. Takes about a millisecond. */
 const SLICE_LEASES = 10_000;
@@ -27,6 +27,7 @@ export interface HashedState {
   readonly alarms: readonly Alarm[];
   /** Number of sessions, and `SessionTable.hash`. */
   readonly sessions: { readonly size: number; readonly hash: number };
+  readonly subjects: SubjectTotals;
   /** `AuthStore.hash`; 0 if there were never any users. */
   readonly auth: number;
   /** See state-machine-version.ts. */
@@ -93,12 +94,13 @@ function afterLeases(hash: number, state: Omit<HashedState, "leases">): number {
 }
 
 /**
- * Adds sessions, users, the state-machine version and namespaces if present. Otherwise the hash is the same as before these features
+ * Adds sessions, subjects, users, the state-machine version and namespaces if present. Otherwise the hash is the same as before these features
  * existed, so that older snapshots can still be verified.
  */
-function withLater(hash: number, state: Pick<HashedState, "sessions" | "auth" | "rules" | "namespaces" | "registry">): number {
-  const { sessions, auth, rules, namespaces, registry = 0 } = state;
+function withLater(hash: number, state: Pick<HashedState, "sessions" | "subjects" | "auth" | "rules" | "namespaces" | "registry">): number {
+  const { sessions, subjects, auth, rules, namespaces, registry = 0 } = state;
   let h = sessions.size === 0 ? hash : hashNumber(hashNumber(hash, sessions.size), sessions.hash);
+  if (subjects.size > 0) h = hashNumber(hashNumber(h, subjects.size), subjects.hash);
   if (auth !== 0) h = hashNumber(h, auth);
   if (rules !== FIRST_STATE_VERSION) h = hashNumber(h, rules);
   if (registry !== 0) h = hashNumber(h, registry);

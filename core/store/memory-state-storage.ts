@@ -1,4 +1,5 @@
 /** Keeps the state in memory. Nothing survives the process, so there is nothing to load or save. */
+import { MemorySubjectTable } from "./counters/subject-table.ts";
 import { MemoryLeaseTable } from "./lease/lease-table.ts";
 import { MemoryVersionStore } from "./mvcc/memory-version-store.ts";
 import { FIRST_STATE_VERSION } from "./state-machine-version.ts";
@@ -12,6 +13,7 @@ export class MemoryStateStorage implements StateStorage {
   readonly versions = new MemoryVersionStore();
   readonly leases = new MemoryLeaseTable();
   readonly sessions = new MemorySessionTable();
+  readonly subjects = new MemorySubjectTable();
 
   load(): StateMetadata {
     return NOTHING;

@@ -19,10 +19,10 @@ export const SPACE_FREEING_STATE_VERSION = 2;
 export const MINIMUM_STATE_VERSION = 8;
 
 /** The newest version that this build supports. */
-export const LATEST_STATE_VERSION = 8;
+export const LATEST_STATE_VERSION = 9;
 
 /** The newest version that takes effect after every upgrade. */
-export const GENERAL_STATE_VERSION = 8;
+export const GENERAL_STATE_VERSION = 9;
 
 /** Adds commands for namespaces. */
 export const NAMESPACE_STATE_VERSION = 3;
@@ -47,3 +47,6 @@ export const TXN_EXTRAS_STATE_VERSION = 7;
  * revocation of a token, and a full store accepts revocations: see revocation-list.ts.
  */
 export const TENANT_STATE_VERSION = 8;
+
+/** Additions to counters and takes from rate limits are commands, and subjects are kept in a table: see counters/counters.ts. */
+export const COUNTER_STATE_VERSION = 9;

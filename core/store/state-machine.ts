@@ -1,5 +1,5 @@
 /**
- * The replicated state machine. Applies commands in log order to keys, leases, alarms, sessions and users, and notifies watchers.
+ * The replicated state machine. Applies commands in log order to keys, leases, alarms, sessions, subjects and users, and notifies watchers.
  *
  * The same log gives the same state on every member. Nothing here may therefore depend on a clock, random numbers, or the condition of this
  * member.
@@ -28,6 +28,7 @@ import {
   isLeaderCommand,
   type Outcome,
 } from "./command.ts";
+import { keptOutcome } from "./counters/counters.ts";
 import { WholeCheck, checkRevision, checkWritable, writableBy } from "./invariants.ts";
 import { type LeaseLimitUse, leaseUsage } from "./lease/lease-capacity.ts";
 import { fewKeysOf, writeAccessOf } from "./lease/lease-keys.ts";
@@ -40,6 +41,7 @@ import { ROOT } from "./auth/auth-store.ts";
 import { LeaseChanges, checkExtras, extrasIn } from "./txn-extras.ts";
 import {
   AUTHOR_STATE_VERSION,
+  COUNTER_STATE_VERSION,
   NAMESPACE_STATE_VERSION,
   SPACE_FREEING_STATE_VERSION,
   REQUEST_STATE_VERSION,
@@ -272,7 +274,9 @@ export class StateMachine extends StoreReader {
       return { ok: false, revision: this.state.versions.revision, error };
     }
     const outcome = this.#applyNew(command, entry);
-    this.state.sessions.keep(session, outcome, this.state.clockMs, this.#recordsRequests);
+    const kept = command.kind === "add" || command.kind === "take" ? keptOutcome(command, outcome) : outcome;
+    if (kept === undefined) return outcome;
+    this.state.sessions.keep(session, kept, this.state.clockMs, this.#recordsRequests);
     this.state.fitResults();
     return outcome;
   }
@@ -349,6 +353,14 @@ export class StateMachine extends StoreReader {
         return this.#committed(executeDelete(command, this.state.context));
       case "txn":
         return this.#executeTxn(command);
+      case "add":
+      case "take":
+        this.#checkHasCounters();
+        return this.#committed(this.counters.execute(command, this.state.clockMs));
+      case "expireSubjects":
+        this.#checkHasCounters();
+        this.counters.expire(this.state.clockMs);
+        return DONE;
       case "compact":
         this.state.versions.compact(command.revision);
         this.state.hub.compacted(command.revision);
@@ -397,6 +409,10 @@ export class StateMachine extends StoreReader {
   /** A state in persistent storage has no log, and so has recorded requests at every version. */
   get #recordsRequests(): boolean {
     return this.state.rules >= REQUEST_STATE_VERSION || this.state.isPersistent;
+  }
+
+  #checkHasCounters(): void {
+    if (this.state.rules < COUNTER_STATE_VERSION) throw errUnsupported(`the commands of counters need rules ${COUNTER_STATE_VERSION}`);
   }
 
   #executeTxn(request: TxnRequest): TxnResult {
@@ -460,6 +476,7 @@ export class StateMachine extends StoreReader {
   isSpaceFreeing(command: CommandBody): boolean {
     // Deleting a configuration value writes a deletion record, whose shared lease may have to be granted first. There are few such leases.
     if (command.kind === "leaseGrant") return isSharedLease(command.id);
+    if (command.kind === "add" || command.kind === "take") return this.counters.addsNothing(command);
     if (command.kind === "txn" && this.state.rules >= TENANT_STATE_VERSION && isRevocationWithinLimit(command, this.state.versions))
       return true;
     if (command.kind !== "txn" || extrasIn(command).some(({ grants }) => grants !== undefined)) return false;

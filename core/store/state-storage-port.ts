@@ -9,6 +9,7 @@ import type { Bytes } from "../bytes/bytes.ts";
 import type { KeyRange, Alarm, LeaseId, CommandSession, Outcome } from "./command.ts";
 import type { AccessCheck } from "./lease/key-set.ts";
 import type { FrozenVersions } from "./mvcc/frozen-versions.ts";
+import type { KeyBounds } from "./mvcc/key-range.ts";
 import type { RangeUnion } from "./mvcc/range-union.ts";
 import type { LoadedVersions } from "./mvcc/store-parts.ts";
 import type { Reclaimable, VersionStore } from "./version-store-port.ts";
@@ -161,6 +162,44 @@ export interface SessionTable {
   check(): void;
 }
 
+/** A subject of a rate limit. Immutable. */
+export interface SubjectRow {
+  /** See `TakeCommand.key`. */
+  readonly key: Bytes;
+  /** The timestamp at which to check whether it can be deleted. */
+  readonly dueMs: number;
+  /** The result of `formatUsages`. */
+  readonly usages: Bytes;
+}
+
+/** The sums over all subjects. */
+export interface SubjectTotals {
+  readonly size: number;
+  /** What they count towards the quota. */
+  readonly bytes: number;
+  readonly hash: number;
+}
+
+/** What the subjects of rate limits have in use. See counters/counters.ts. */
+export interface SubjectTable {
+  /** O(1). Later changes do not modify the result. */
+  readonly totals: SubjectTotals;
+  get(key: Bytes): SubjectRow | undefined;
+  /** Adds a row, or replaces the one with its key. */
+  set(row: SubjectRow): void;
+  delete(bounds: KeyBounds): void;
+  /** The first key that is not below this one. */
+  keyFrom(key: Bytes): Bytes | undefined;
+  /** The row with the lowest `dueMs`, and among those the lowest key, unless that time is after `nowMs`. */
+  firstDue(nowMs: number): SubjectRow | undefined;
+  /** A new array of all rows, in the order of their keys. */
+  rows(): SubjectRow[];
+  /** Replaces all content with that of a snapshot. `read` is an in-memory table, which this consumes. */
+  adopt(read: SubjectTable): void;
+  /** Recomputes all incremental values. O(n). @throws InvariantError */
+  check(): void;
+}
+
 /** The remaining, small parts of the state. The state machine keeps them in memory. */
 export interface StateMetadata {
   /** Index of the last applied command. */
@@ -179,6 +218,7 @@ export interface StateStorage {
   readonly versions: StateVersions;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
+  readonly subjects: SubjectTable;
   /** Discards everything cached in memory and reads it again. Called at the start and after a transaction was rolled back. */
   load(): StateMetadata;
   /** Saves the metadata and all incremental values. Called once at the end of each transaction. */

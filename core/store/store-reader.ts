@@ -4,6 +4,7 @@ import { assert } from "../invariant.ts";
 import { parseAuthor } from "./author.ts";
 import { CLOCK_KEY, type ClockCorrections, NO_CORRECTIONS, parseCorrections, timeOfDay } from "./clock-corrections.ts";
 import type { Alarm, KeyRange, LeaseId, RangeRequest, RangeResult, TxnRequest, TxnResult, CommandSession, Outcome } from "./command.ts";
+import type { Counters } from "./counters/counters.ts";
 import type { FrozenHash } from "./hash.ts";
 import { viewOfLease } from "./lease/lease-keys.ts";
 import { type LeaseList, idsOf, listLeases } from "./lease/lease-list.ts";
@@ -32,6 +33,7 @@ export class StoreReader implements StoreView {
   readonly state: StoreState;
   readonly leaseTable: LeaseTable;
   readonly auth: AuthStore;
+  readonly counters: Counters;
   readonly v2: V2Tree;
   readonly watchCount: WatchCount;
   readonly cost: CommandCost;
@@ -45,6 +47,7 @@ export class StoreReader implements StoreView {
     this.state = state;
     this.leaseTable = state.leases;
     this.auth = state.auth;
+    this.counters = state.counters;
     this.v2 = state.v2;
     this.watchCount = state.watchCount;
     this.cost = new CommandCost(state);
@@ -169,11 +172,11 @@ export class StoreReader implements StoreView {
   }
 
   sizeBytes(): number {
-    return this.state.versions.sizeBytes();
+    return this.state.versions.sizeBytes() + this.state.subjects.totals.bytes;
   }
 
   sizeInUseBytes(): number {
-    return this.state.versions.sizeInUseBytes();
+    return this.state.versions.sizeInUseBytes() + this.state.subjects.totals.bytes;
   }
 
   estimateSize(range: KeyRange): SizeEstimate {

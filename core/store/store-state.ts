@@ -1,5 +1,6 @@
 /** The data of one store, which `StateMachine` changes and `StoreReader`, `CommandCost` and snapshots read. Internal to core/store. */
 import { assert, verify } from "../invariant.ts";
+import { Counters } from "./counters/counters.ts";
 import { type FrozenHash, type HashedState, frozenHash, runningHash, stateHash } from "./hash.ts";
 import { LeasedKeys } from "./lease/leased-keys.ts";
 import { MemoryStateStorage } from "./memory-state-storage.ts";
@@ -12,7 +13,7 @@ import { HashMark } from "./hash-mark.ts";
 import { NO_LIMITS, type NamespaceLimits } from "./namespace-limits.ts";
 import { NamespaceRegistry } from "./namespace-registry.ts";
 import type { Namespaces, NamespaceStore } from "./namespaces.ts";
-import type { LeaseTable, SessionTable, StateStorage, StateVersions } from "./state-storage-port.ts";
+import type { LeaseTable, SessionTable, StateStorage, StateVersions, SubjectTable } from "./state-storage-port.ts";
 import type { V2Context } from "./v2-tree/v2-context.ts";
 import { V2Tree } from "./v2-tree/v2-tree-reader.ts";
 import { WatchCount } from "./watch/watch-count.ts";
@@ -49,7 +50,7 @@ export interface ParentLink {
   readonly state: StoreState;
 }
 
-/** Keys, leases, sessions, users, alarms and watchers of the default store or of one namespace. */
+/** Keys, leases, sessions, subjects, users, alarms and watchers of the default store or of one namespace. */
 export class StoreState {
   readonly #options: StateMachineOptions;
   readonly #storage: StateStorage;
@@ -64,7 +65,9 @@ export class StoreState {
   readonly versions: StateVersions;
   readonly leases: LeaseTable;
   readonly sessions: SessionTable;
+  readonly subjects: SubjectTable;
   readonly keys: LeasedKeys;
+  readonly counters: Counters;
   readonly auth = new AuthStore();
   readonly alarms = new Alarms();
   readonly hashMark = new HashMark();
@@ -98,6 +101,7 @@ export class StoreState {
     this.versions = versions;
     this.leases = leases;
     this.sessions = storage.sessions;
+    this.subjects = storage.subjects;
     this.resultLimit =
       this.parent?.state.resultLimit ??
       new ResultLimit(options.sessionResultChars ?? Infinity, () => [
@@ -109,7 +113,8 @@ export class StoreState {
     this.watchCount = new WatchCount(watchLimits.watchersMax, this.parent?.state.watchCount);
     this.keys = new LeasedKeys(versions, leases);
     this.hub = new WatchHub(versions, watchLimits, this.watchCount);
-    this.context = { store: versions, leases, keys: this.keys };
+    this.context = { store: versions, leases, keys: this.keys, subjects: this.subjects };
+    this.counters = new Counters(this.context);
     this.v2Context = {
       store: versions,
       leases,
@@ -211,6 +216,7 @@ export class StoreState {
       clockMs: this.clockMs,
       alarms: this.alarms.all,
       sessions: { size: this.sessions.size, hash: this.sessions.hash },
+      subjects: this.subjects.totals,
       rules: this.rules,
       registry: this.registry.hash,
     };
@@ -219,7 +225,8 @@ export class StoreState {
   /** Number of parts that `check` visits. */
   get parts(): number {
     const { keyCount, revision, compactedRevision } = this.versions;
-    return keyCount + revision - compactedRevision + this.leases.size + this.sessions.size + this.hub.stats().watchers;
+    const rows = this.leases.size + this.sessions.size + this.subjects.totals.size;
+    return keyCount + revision - compactedRevision + rows + this.hub.stats().watchers;
   }
 
   /** Recomputes all incremental values, and compares what must agree. O(n). @throws InvariantError */
@@ -230,6 +237,7 @@ export class StoreState {
     this.versions.check();
     this.leases.check();
     this.sessions.check();
+    this.subjects.check();
     this.keys.check();
     this.alarms.check();
     for (const [name, { state }] of this.namespaces.all())

@@ -17,6 +17,7 @@ import type {
   CommandSession,
   Outcome,
 } from "./command.ts";
+import type { CountersView } from "./counters/counters.ts";
 import type { StoreLocals } from "./store-locals.ts";
 import type { FrozenHash } from "./hash.ts";
 import type { LeaseLimitUse } from "./lease/lease-capacity.ts";
@@ -113,7 +114,7 @@ export interface StoreView {
   hash(): number;
   /** Like `hash`, for a frozen state, so that it can be computed in slices. */
   freezeHash?(): FrozenHash;
-  /** Size of all keys and values with their kept history and overhead, in bytes. The space quota limits this size. */
+  /** Size of all keys and values with their kept history and overhead, and of the subjects of rate limits, in bytes. The space quota limits this size. */
   sizeBytes(): number;
   /** Like `sizeBytes`, without compacted data that is not freed yet. */
   sizeInUseBytes(): number;
@@ -146,6 +147,7 @@ export interface StoreView {
   /** For the caches in `locals`, which a restore replaces together with it. It checks no permission. */
   readonly prefixVersions: Pick<PrefixVersions, "of">;
   readonly locals: StoreLocals;
+  readonly counters: CountersView;
   readonly v2: V2TreeView;
   readonly auth: AuthView;
 }

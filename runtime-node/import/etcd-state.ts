@@ -7,6 +7,7 @@ import { join } from "node:path";
 import type { PermissionMessage } from "../../core/api/v3/codec/auth-messages.ts";
 import type { AuthState, Role, User } from "../../core/store/auth/auth-state.ts";
 import { type Permission, type PermissionType, byKey } from "../../core/store/auth/permissions.ts";
+import { MemorySubjectTable } from "../../core/store/counters/subject-table.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../../core/store/lease/lease-table.ts";
 import { HistoryLoader } from "../../core/store/mvcc/history-loader.ts";
 import type { LoadedVersions } from "../../core/store/mvcc/store-parts.ts";
@@ -86,11 +87,12 @@ async function savedEtcd(file: EtcdFile, database: InputFile, hasRows = true): P
   const {
     header: extension,
     sessions,
+    subjects,
     namespaces,
     registry = [],
     auth: extensionAuth,
   } = await readExtension(file, (options) => new VersionTotaller(options));
-  const part = { versions: versions.totals, leases, alarms: [], sessions, registry, auth: authOf(file, extensionAuth) };
+  const part = { versions: versions.totals, leases, alarms: [], sessions, subjects, registry, auth: authOf(file, extensionAuth) };
   // The cluster ID and log position are unknown.
   const header = { clusterId: "0", index: 0, term: 0, revision, compactedRevision, clockMs: extension.clockMs, rules: extension.rules };
   const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
@@ -135,7 +137,7 @@ export async function readEtcdState(file: EtcdFile): Promise<StateMachine> {
   return state;
 }
 
-type Extension<V> = Pick<SnapshotState<V>, "sessions" | "auth" | "namespaces" | "registry"> & Pick<ForeignState, "header">;
+type Extension<V> = Pick<SnapshotState<V>, "sessions" | "subjects" | "auth" | "namespaces" | "registry"> & Pick<ForeignState, "header">;
 
 /** The Quorate-specific section, if the file originated from Quorate. @param sinkOf receives the versions in namespaces */
 async function readExtension<V extends { readonly hash: number }>(file: EtcdFile, sinkOf: SinkFactory<V>): Promise<Extension<V>> {
@@ -143,6 +145,7 @@ async function readExtension<V extends { readonly hash: number }>(file: EtcdFile
   return {
     header: { index: 0, clockMs: 0, rules: FIRST_STATE_VERSION },
     sessions: new MemorySessionTable(),
+    subjects: new MemorySubjectTable(),
     auth: null,
     namespaces: new Map(),
   };

@@ -1,9 +1,10 @@
 /**
- * State that etcd's format cannot represent: sessions, the signing key for scoped tokens, and namespaces. etcd preserves unknown buckets,
+ * State that etcd's format cannot represent: sessions, the subjects of rate limits, the signing key for scoped tokens, and namespaces. etcd preserves unknown buckets,
  * so this state goes into an extra bucket, as a Quorate snapshot without keys. A file that passed through etcd's tools can therefore be
  * fully restored here.
  */
 import type { AuthState } from "../../store/auth/auth-state.ts";
+import { totalsOf } from "../../store/counters/subject-table.ts";
 import { frozenHash } from "../../store/hash.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { registryHash } from "../../store/namespace-registry.ts";
@@ -15,9 +16,9 @@ export const EXTENSION_BUCKET = "quorate";
 
 /** @returns null if etcd's format can represent the whole state */
 export function extensionStateOf(source: SnapshotSource): SnapshotSource | null {
-  const { sessions, namespaces, clockMs, rules, registry = [] } = source;
+  const { sessions, subjects, namespaces, clockMs, rules, registry = [] } = source;
   const tokenKey = source.auth?.tokenKey;
-  if (sessions.length === 0 && namespaces.length === 0 && registry.length === 0 && tokenKey === undefined) return null;
+  if ([sessions, subjects, namespaces, registry].every(({ length }) => length === 0) && tokenKey === undefined) return null;
   const auth: AuthState | null = tokenKey === undefined ? null : { enabled: false, revision: 1, users: [], roles: [], tokenKey };
   const table = new MemorySessionTable();
   for (const row of sessions) table.add(row);
@@ -31,6 +32,7 @@ export function extensionStateOf(source: SnapshotSource): SnapshotSource | null 
     leases: [],
     alarms: [],
     sessions: table,
+    subjects: totalsOf(subjects),
     auth,
     rules,
     namespaces: namespaces.map(([name, within]) => [name, within.hash]),

@@ -1,19 +1,6 @@
-/** The values of a counter's keys, and the conditions under which the sum of its shards is still correct. See counter.ts. */
+/** The conditions under which the sum of a counter's shards is still correct. See counter.ts. */
 import type { Compare, KeyRange, KeyValue } from "../../store/command.ts";
 import { createdAt } from "../requests.ts";
-import { errForeignValue } from "../stored.ts";
-
-/** Whether a key holds what a counter writes. */
-export function holdsNumber({ value }: Pick<KeyValue, "value">): boolean {
-  return /^-?\d{1,19}$/.test(value);
-}
-
-/** @throws QuorateError `conflict` if a key holds something other than a number */
-export function sumOf(kvs: readonly KeyValue[]): bigint {
-  const bad = kvs.find((kv) => !holdsNumber(kv));
-  if (bad !== undefined) throw errForeignValue(bad, "a number");
-  return kvs.reduce((sum, { value }) => sum + BigInt(value), 0n);
-}
 
 /** The revision of the newest key; 0 without any. */
 export function lastChangeOf(kvs: readonly KeyValue[]): number {

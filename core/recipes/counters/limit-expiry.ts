@@ -1,4 +1,7 @@
-/** The state of a subject expires once its burst has refilled. If a new rule refills more slowly, the state needs a longer lease. */
+/**
+ * Before state-machine version 9, a subject is a key that expires once its burst has refilled. If a new rule refills more slowly, that key
+ * needs a longer lease.
+ */
 import type { Bytes } from "../../bytes/bytes.ts";
 import type { KeyValue, LeaseId, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";

@@ -1,6 +1,6 @@
 /** Where and how the messages of a queue are pushed. */
 import { errBadField } from "../../errors.ts";
-import { rateOf } from "../counters/gcra.ts";
+import { rateOf } from "../counters/rule.ts";
 import { segmentOf } from "../names.ts";
 import type { Destination } from "./outbound-port.ts";
 import { withUnit } from "../durations.ts";

@@ -21,8 +21,6 @@ export interface SharedLease {
 
 /** Reduces the grants and renewals of a runtime that pays for each. */
 export interface LeasePolicy {
-  /** Returns `needed`, or a longer lease from `sharedLeaseFor`. Only for keys that may be deleted late. */
-  choose(needed: SharedLease): SharedLease;
   /** Whether the lease exists with this TTL, and lasts for `neededMs` without a renewal. */
   canReuse(id: LeaseId, ttlSeconds: number, neededMs: number): Promise<boolean>;
 }

@@ -3,7 +3,9 @@
  * rules are those of etcd 3.4 (etcdserver/apply_auth.go), verified against the responses of a running etcd.
  */
 import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
-import type { CommandBody, Compare, KeyRange, LeaseId, Operation, TxnRequest } from "../command.ts";
+import { type CommandBody, type Compare, type KeyRange, type LeaseId, NO_LEASE, type Operation, type TxnRequest } from "../command.ts";
+import type { CounterCommand } from "../counters/counter-command.ts";
+import { ruleKeyOf } from "../counters/limit-usage.ts";
 import { revokedBy } from "../txn-extras.ts";
 import type { V2Command } from "../v2-tree/v2-command.ts";
 
@@ -58,6 +60,9 @@ export function touchCommand(command: CommandBody, keysOf: KeysOf, touch: Touch)
       touchTxn(command, touch);
       for (const lease of revokedBy(command)) touchLease(lease, keysOf, touch);
       return;
+    case "add":
+    case "take":
+      return touchCounter(command, touch);
     case "leaseRevoke":
       return touchLease(command.id, keysOf, touch);
     case "v2": {
@@ -73,6 +78,15 @@ export function touchCommand(command: CommandBody, keysOf: KeysOf, touch: Touch)
     default:
       return;
   }
+}
+
+/** A counter or a subject needs the access of a transaction that reads and puts its key. */
+function touchCounter({ kind, key, conditions }: CounterCommand, touch: Touch): void {
+  const range = { key, end: EMPTY };
+  touch("write", range, { op: "put", key, value: EMPTY, lease: NO_LEASE, prevKv: false, ignoreValue: false, ignoreLease: false });
+  touch("read", range);
+  if (kind === "take") touch("read", { key: ruleKeyOf(key), end: EMPTY });
+  if (conditions !== undefined) touchTxn(conditions, touch);
 }
 
 /** Attaching a key to a lease and revoking a lease require access to all keys of that lease. */

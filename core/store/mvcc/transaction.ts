@@ -40,11 +40,12 @@ import {
 } from "../command.ts";
 import type { LeasedKeys } from "../lease/leased-keys.ts";
 import { deletedResult, eagerReadBudget } from "../long-result.ts";
-import type { LeaseTable } from "../state-storage-port.ts";
+import type { LeaseTable, SubjectTable } from "../state-storage-port.ts";
 import type { LeaseChanges } from "../txn-extras.ts";
 import type { VersionStore } from "../version-store-port.ts";
 import { holds } from "./comparison.ts";
 import { checkDuplicates } from "./duplicate-keys.ts";
+import { boundsOf } from "./key-range.ts";
 import { SYNC_SCAN_MAX, LongRange, syncReadBudget, keysScannedBy } from "./long-range.ts";
 import { type ReadBudget, fewKeys } from "./read-budget.ts";
 
@@ -53,7 +54,11 @@ export interface TransactionContext {
   readonly store: VersionStore;
   readonly leases: LeaseTable;
   readonly keys: LeasedKeys;
+  readonly subjects: SubjectTable;
 }
+
+/** The keys that stand for subjects of rate limits. */
+const SUBJECT_KEYS = { from: "/quorate/limits/", to: "/quorate/limits0" } as const;
 
 // ---- validation without state
 
@@ -183,8 +188,12 @@ function writeAppend(request: AppendRequest, earlier: number, { store, keys }: T
   return { op: "append", key };
 }
 
-/** Executes a deletion. @param atOnce see `VersionStore.keep` */
-export function executeDelete(request: DeleteRequest, { store, keys }: TransactionContext, atOnce?: ReadBudget): DeleteResult {
+/** Executes a deletion. It includes the subjects of rate limits in its range, without counting them. @param atOnce see `VersionStore.keep` */
+export function executeDelete(request: DeleteRequest, { store, keys, subjects }: TransactionContext, atOnce?: ReadBudget): DeleteResult {
+  if (subjects.totals.size > 0 && request.key < SUBJECT_KEYS.to) {
+    const bounds = boundsOf(request);
+    if (bounds.to === null || bounds.to > SUBJECT_KEYS.from) subjects.delete(bounds);
+  }
   const kept = request.prevKv ? store.keep(request, atOnce) : [];
   const deleted = request.end === EMPTY ? Number(keys.delete(request.key) !== undefined) : keys.deleteAll(request);
   assert(!request.prevKv || kept.length === deleted, () => `${deleted} keys were deleted, but ${kept.length} were there`);

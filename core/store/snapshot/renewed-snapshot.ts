@@ -36,7 +36,7 @@ export function renewedSnapshot(
   position: SnapshotPosition,
   raise: RevisionRaise,
 ): SnapshotContent & { readonly hash: number } {
-  const { versions: totals, leases, sessions, auth, namespaces } = saved;
+  const { versions: totals, leases, sessions, subjects, auth, namespaces } = saved;
   const revision = raised(saved.header.revision, raise);
   const isWhole = revision === saved.header.revision;
   const header = { ...saved.header, revision, compactedRevision: isWhole ? saved.header.compactedRevision : revision };
@@ -59,10 +59,11 @@ export function renewedSnapshot(
     leases: leases.all(),
     alarms: [],
     sessions: [...sessions.rows()],
+    subjects: subjects.rows(),
     auth: auth === null ? null : (JSON.parse(auth) as AuthState),
     clockMs,
     rules,
-    hash: snapshotHash({ header, versions: totals, leases, alarms: [], sessions, auth, namespaces: hashes, registry }),
+    hash: snapshotHash({ header, versions: totals, leases, alarms: [], sessions, subjects, auth, namespaces: hashes, registry }),
     namespaces: within,
     registry,
   };

@@ -6,6 +6,7 @@ import { QuorateError } from "../../errors.ts";
 import { assert, verify } from "../../invariant.ts";
 import { AuthStore } from "../auth/auth-store.ts";
 import { type Alarm, NO_LEASE } from "../command.ts";
+import { MemorySubjectTable } from "../counters/subject-table.ts";
 import { namespacesHash, stateHash } from "../hash.ts";
 import { LEASE_TTL_SECONDS_MAX, MemoryLeaseTable } from "../lease/lease-table.ts";
 import { CompactedDeletions } from "../mvcc/compacted-deletions.ts";
@@ -37,6 +38,7 @@ import {
   SNAPSHOT_FORMAT,
   SNAPSHOT_FORMAT_2,
   SNAPSHOT_FORMAT_3,
+  SUBJECTS,
   TRAILER,
   VERSIONS,
   noCounts,
@@ -111,7 +113,7 @@ const NOTHING = new Uint8Array(0);
 /** The inputs of the state hash. */
 export interface HashedSnapshot extends Pick<
   SnapshotState<{ readonly hash: number }>,
-  "versions" | "leases" | "alarms" | "sessions" | "auth" | "registry"
+  "versions" | "leases" | "alarms" | "sessions" | "subjects" | "auth" | "registry"
 > {
   readonly header: Pick<SnapshotHeader, "revision" | "compactedRevision" | "clockMs" | "rules">;
   /** The hash of each namespace. */
@@ -119,7 +121,8 @@ export interface HashedSnapshot extends Pick<
 }
 
 /** Computes the state hash for a snapshot's header. */
-export function snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces, registry }: HashedSnapshot): number {
+export function snapshotHash(snapshot: HashedSnapshot): number {
+  const { header, versions, leases, alarms, sessions, subjects, auth, namespaces, registry } = snapshot;
   const { revision, compactedRevision, clockMs, rules } = header;
   const users = new AuthStore();
   users.load(auth);
@@ -131,6 +134,7 @@ export function snapshotHash({ header, versions, leases, alarms, sessions, auth,
     leases: leases.all(),
     alarms,
     sessions,
+    subjects: subjects.totals,
     auth: users.hash(),
     rules,
     namespaces: namespacesHash(namespaces),
@@ -173,6 +177,7 @@ class StateReader<V extends { readonly hash: number }> {
   #deletions: CompactedDeletions | undefined;
   #ended = false;
   readonly #sessions = new MemorySessionTable();
+  readonly #subjects = new MemorySubjectTable();
   #auth: string | null = null;
   readonly #namespaces = new Map<string, SnapshotReader<V>>();
   readonly #registry: NamespaceRecord[] = [];
@@ -216,6 +221,9 @@ class StateReader<V extends { readonly hash: number }> {
         break;
       case SESSIONS:
         while (!reader.atEnd) this.#readSession(reader);
+        break;
+      case SUBJECTS:
+        while (!reader.atEnd) this.#subjects.set({ key: reader.bytes(), dueMs: reader.number(), usages: reader.bytes() });
         break;
       case AUTH:
         this.#auth = utf8Decode(reader.bytes());
@@ -339,12 +347,12 @@ class StateReader<V extends { readonly hash: number }> {
     if (header === null || this.#versions === null) throw errMalformed("the snapshot is empty");
     if (!this.#ended) throw errMalformed("the snapshot ends without a trailer");
     const versions = this.#versions.finish(this.#deletions);
-    const [leases, alarms, sessions, auth] = [this.#leases, this.#alarms, this.#sessions, this.#auth];
+    const [leases, alarms, sessions, subjects, auth] = [this.#leases, this.#alarms, this.#sessions, this.#subjects, this.#auth];
     const namespaces = new Map([...this.#namespaces].map(([name, within]) => [name, within.finish()]));
     const hashes = [...namespaces].map(([name, within]) => [name, within.header.hash] as const);
     const registry = this.#registry;
-    const hash = snapshotHash({ header, versions, leases, alarms, sessions, auth, namespaces: hashes, registry });
+    const hash = snapshotHash({ header, versions, leases, alarms, sessions, subjects, auth, namespaces: hashes, registry });
     if (hash !== header.hash) throw errMalformed(`the hash of the state is ${hash}, but the snapshot has ${header.hash}`);
-    return { header, versions, leases, alarms, sessions, auth, namespaces, registry };
+    return { header, versions, leases, alarms, sessions, subjects, auth, namespaces, registry };
   }
 }

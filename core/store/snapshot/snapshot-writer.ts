@@ -40,6 +40,7 @@ import {
   SNAPSHOT_FORMAT,
   SNAPSHOT_FORMAT_2,
   SNAPSHOT_FORMAT_3,
+  SUBJECTS,
   TRAILER,
   VERSIONS,
   noCounts,
@@ -47,7 +48,7 @@ import {
   SNAPSHOT_CHUNK_BYTES,
   type SnapshotContent,
 } from "./snapshot.ts";
-import type { SessionRow, Lease } from "../state-storage-port.ts";
+import type { SessionRow, Lease, SubjectRow } from "../state-storage-port.ts";
 
 /** Size at which a frame is completed, in bytes. A single large value can exceed it. */
 const FRAME_BYTES = 128 * 1024;
@@ -136,6 +137,7 @@ function* frames(source: SnapshotContent, withCopies: boolean, counts: Counts): 
   const deletions = source.rules >= COMPACTED_DELETE_STATE_VERSION ? all.deletions?.() : undefined;
   if (deletions !== undefined) yield* deletionFrames(deletions, counts);
   yield* sessionFrames(source.sessions, counts);
+  yield* subjectFrames(source.subjects, counts);
   if (source.auth !== null) yield* authFrame(source.auth, counts);
   yield* registryFrames(source.registry ?? [], counts);
   for (const [name, state] of source.namespaces) {
@@ -248,6 +250,19 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
       else frame.bytes(utf8Encode(outcome));
     }
     yield endFrame(SESSIONS, frame, counts);
+  }
+}
+
+function* subjectFrames(subjects: readonly SubjectRow[], counts: Counts): Generator<Uint8Array, void, void> {
+  for (let at = 0; at < subjects.length;) {
+    const frame = startFrame();
+    for (; at < subjects.length && frame.length < FRAME_BYTES; at++) {
+      const { key, dueMs, usages } = subjects[at]!;
+      frame.bytes(key);
+      frame.number(dueMs);
+      frame.bytes(usages);
+    }
+    yield endFrame(SUBJECTS, frame, counts);
   }
 }
 

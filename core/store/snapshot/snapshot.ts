@@ -12,6 +12,7 @@
 import { ascii } from "../../bytes/bytes.ts";
 import type { Alarm } from "../command.ts";
 import type { AuthState } from "../auth/auth-state.ts";
+import type { MemorySubjectTable } from "../counters/subject-table.ts";
 import type { FrozenHash } from "../hash.ts";
 import type { MemoryLeaseTable } from "../lease/lease-table.ts";
 import type { FrozenVersions, SnapshotVersions } from "../mvcc/frozen-versions.ts";
@@ -19,7 +20,7 @@ import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import type { VersionStream } from "../mvcc/version-stream.ts";
 import type { NamespaceRecord } from "../namespace-registry.ts";
 import type { MemorySessionTable } from "../sessions.ts";
-import type { SessionRow, Lease } from "../state-storage-port.ts";
+import type { SessionRow, Lease, SubjectRow } from "../state-storage-port.ts";
 
 export const SNAPSHOT_FORMAT = 1;
 /** Supports sessions, users and roles. */
@@ -51,8 +52,10 @@ export const ROWS = 10;
 export const DELETIONS = 11;
 /** Records of the namespace registry. Since state-machine version 8. */
 export const REGISTRY = 12;
+/** The subjects of rate limits. Since state-machine version 9. */
+export const SUBJECTS = 13;
 /** The order of frames in the stream. */
-export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, DELETIONS, SESSIONS, AUTH, REGISTRY, NAMESPACE, TRAILER];
+export const ORDER = [HEADER, LEASES, ALARMS, VERSIONS, ROWS, REVISIONS, DELETIONS, SESSIONS, SUBJECTS, AUTH, REGISTRY, NAMESPACE, TRAILER];
 
 export const ALARM_NAMES = ["nospace", "corrupt"] as const;
 
@@ -84,6 +87,8 @@ export interface SnapshotContent {
   readonly alarms: readonly Alarm[];
   /** Least recently used first. */
   readonly sessions: readonly SessionRow[];
+  /** In the order of their keys. */
+  readonly subjects: readonly SubjectRow[];
   /** The result of `AuthStore.freeze`. */
   readonly auth: AuthState | null;
   readonly clockMs: number;
@@ -112,6 +117,7 @@ export interface SnapshotState<V = LoadedVersions> {
   readonly leases: MemoryLeaseTable;
   readonly alarms: Alarm[];
   readonly sessions: MemorySessionTable;
+  readonly subjects: MemorySubjectTable;
   readonly auth: string | null;
   /** By name. */
   readonly namespaces: ReadonlyMap<string, SnapshotState<V>>;

@@ -69,6 +69,7 @@ function sourceOf(state: StoreState, position: SnapshotPosition, frozen: FrozenV
     leases,
     alarms: state.alarms.all,
     sessions: [...state.sessions.rows()],
+    subjects: state.subjects.rows(),
     auth,
     clockMs,
     rules,
@@ -86,6 +87,7 @@ export function replaceState(state: StoreState, read: ForeignState, transaction:
     state.leases.adopt(read.leases);
     state.alarms.load(read.alarms);
     state.sessions.adopt(read.sessions);
+    state.subjects.adopt(read.subjects);
     state.resultLimit.invalidate();
     state.auth.load(read.auth);
     state.savedAuth = read.auth;

@@ -7,6 +7,7 @@ import { rangeOf } from "../../support/contracts/version-store-port.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { withoutVerify } from "../../../core/invariant.ts";
 import { MemoryLeaseTable } from "../../../core/store/lease/lease-table.ts";
+import { MemorySubjectTable } from "../../../core/store/counters/subject-table.ts";
 import { LeasedKeys } from "../../../core/store/lease/leased-keys.ts";
 import { isLong, listsOf } from "../../../core/store/long-result.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";
@@ -171,7 +172,10 @@ test("many or large deleted keys are read on demand, even after they are freed",
     reads.mockClear();
     later.mockClear();
     const leases = new MemoryLeaseTable();
-    const result = executeDelete({ ...ALL, prevKv: true }, { store, leases, keys: new LeasedKeys(store, leases) });
+    const result = executeDelete(
+      { ...ALL, prevKv: true },
+      { store, leases, subjects: new MemorySubjectTable(), keys: new LeasedKeys(store, leases) },
+    );
     store.commit(null, 1);
     store.compact(store.revision);
     while (!store.compactStep(1_000));

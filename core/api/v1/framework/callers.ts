@@ -14,16 +14,22 @@ import type { V1Services } from "./services.ts";
  * recipe without the verb `manage` may not.
  * @param prefix the key prefix of the named resource
  */
-export async function manages({ caller, services }: Pick<Call, "caller" | "services">, prefix: Bytes): Promise<boolean> {
-  const { auth } = services.member.store;
+export async function manages(call: Pick<Call, "caller" | "services">, prefix: Bytes): Promise<boolean> {
+  const { member } = call.services;
   const keys = keysUnder(prefix);
+  if (call.caller.scope?.permits("manage", keys) === false) return false;
+  if (member.store.auth.permits(call.caller.user ?? "", "manage", keys)) return true;
+  await member.readBarrier(); // the role may just have been granted
+  return managesLocally(call, prefix);
+}
+
+/** Like `manages`, by the roles that this member knows. */
+export function managesLocally({ caller, services }: Pick<Call, "caller" | "services">, prefix: Bytes): boolean {
+  const { auth } = services.member.store;
+  const [user, keys] = [caller.user ?? "", keysUnder(prefix)];
   if (caller.scope?.permits("manage", keys) === false) return false;
-  const user = caller.user ?? "";
-  if (auth.permits(user, "manage", keys)) return true;
-  await services.member.readBarrier(); // the role may just have been granted
-  const common = commonOf(keys);
   // Ranges that cover only some of the keys decide by themselves.
-  return auth.permits(user, "manage", keys) || !auth.entriesOf(user).some((entry) => entryPermits(entry, "read", common));
+  return auth.permits(user, "manage", keys) || !auth.entriesOf(user).some((entry) => entryPermits(entry, "read", commonOf(keys)));
 }
 
 /**

@@ -191,10 +191,11 @@ export class Dispatcher {
   #callOf({ operation }: Entry, head: Head, body: unknown): CheckedCall {
     const { params, query, headers, request, caller, permissionsKey, member: allowed } = head;
     const services = this.#services;
-    const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, operation.repeat !== "command");
+    const proposes = operation.repeat === "command" || operation.repeat === "decision";
+    const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, !proposes);
     const store = this.#storeFor(operation, request, writer);
     store.nameCaller = () => callerNameOf(caller, request);
-    const member = operation.repeat === "command" ? writer : allowed;
+    const member = proposes ? writer : allowed;
     const context = { store: operation.group.wrapStore?.(store, services.host) ?? store, host: services.host };
     return new CheckedCall({
       params,

@@ -57,12 +57,13 @@ export const BYTES = "bytes";
  * How an operation handles a second delivery of a request with an `Idempotency-Key`:
  * - `none`: it runs again. For operations without a lasting effect, and for renewals, which must never succeed without renewing.
  * - `command`: the handler passes `Call.once` with its commands, and the state machine deduplicates them.
+ * - `decision`: like `command` for a request ID, and like `note` for the caller's own key. See operations/counter-commands.ts.
  * - `note`: for operations whose effect would double. With the caller's own key, the handler reads the header and its recipe writes a
  *   dedup record (core/recipes/dedup.ts). With a request ID, the reply is recorded, and the handler never runs again.
  * - `reply`: the reply is recorded. The handler runs again only if the first delivery did not finish, for example because its member stopped.
  * - `acquire`: it runs again with the same lease (`?id`), which renews it, but only while the first acquisition lasts.
  */
-export type RepeatPolicy = "none" | "command" | "note" | "reply" | "acquire";
+export type RepeatPolicy = "none" | "command" | "decision" | "note" | "reply" | "acquire";
 
 type NoFields = z.ZodObject<Record<never, never>>;
 

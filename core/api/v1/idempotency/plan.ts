@@ -24,6 +24,7 @@ export function planDeduplication(
 ): DeduplicationPlan {
   if (repeat === "none") return { kind: "none" };
   if (repeat === "command") return { kind: "commandSession" };
+  if (repeat === "decision") return keyKind === "requestId" ? { kind: "commandSession" } : { kind: "dedupKey", recordsReply: false };
   if (repeat === "note" && keyKind === "ownKey") return { kind: "dedupKey", recordsReply: recordsReply === "always" };
   if (replay !== undefined) return { kind: "recordInTxn" };
   if (repeat === "note" && recordsReply !== undefined) return { kind: "dedupKey", recordsReply: true };

@@ -1,34 +1,28 @@
 /** Operations for counters: see core/recipes/counters/counter.ts. */
 import * as z from "zod";
-import { deleteCounter, readCounter, setCounter } from "../../../recipes/counters/counter.ts";
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { errBadField } from "../../../errors.ts";
+import { counterKey, deleteCounter, readCounter, setCounter } from "../../../recipes/counters/counter.ts";
 import { jsonNumber } from "../../../recipes/with-json.ts";
+import { INT64_MAX, INT64_MIN } from "../../../store/counters/counter-value.ts";
 import { idempotencyKey, ifMatching } from "../framework/conditions.ts";
-import { CounterAdds } from "./counter-adds.ts";
+import { deliver, isDuringHold } from "./counter-commands.ts";
 import { bigIn, bigOut, flagParam, nameParam } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty, etagOf, json } from "../framework/reply.ts";
-import type { V1Services } from "../framework/services.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import { sharingOf } from "./shared-writes.ts";
 import { GROUPS } from "./operation-groups.ts";
+
+const SHARDS_MAX = 256;
 
 const params = z.object({ name: nameParam });
 
 const countOut = z.object({ value: bigOut, revision: z.int() });
 
-/** Pending additions of each member. */
-const pendingAdds = new WeakMap<V1Services, CounterAdds>();
-
-function addsOf(services: V1Services): CounterAdds {
-  let adds = pendingAdds.get(services);
-  if (adds === undefined) pendingAdds.set(services, (adds = new CounterAdds()));
-  return adds;
-}
-
 const add = operation("POST", "/v1/counters/{name}", () => ({
   group: GROUPS.counters,
-  repeat: "note",
-  runsAtLeader: () => true,
+  repeat: "decision",
+  runsAtLeader: isDuringHold,
   summary: "Adds to a counter, and returns the total.",
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
@@ -44,17 +38,21 @@ const add = operation("POST", "/v1/counters/{name}", () => ({
     })
     .default({ add: 1n }),
   replies: { 200: { description: "The amount was added.", schema: countOut } },
-  handle: async (call) => {
-    const { add: n, min, max, shards } = call.body;
-    const terms = { min, max, shards, idempotencyKey: call.headers["idempotency-key"], ...sharingOf(call) };
-    const { value, revision } = await addsOf(call.services).add(call.context, call.params.name, n, terms, call);
-    return addedReply(value, revision);
+  handle: (call) => {
+    const { name } = call.params;
+    const { add: n, min, max, shards = 1 } = call.body;
+    if (shards < 1 || shards > SHARDS_MAX) throw errBadField("shards", `shards: must be from 1 to ${SHARDS_MAX}`);
+    if (shards > 1 && (min ?? max) !== undefined) throw errBadField("shards", "shards: not possible together with min or max");
+    if ((min ?? INT64_MIN) > (max ?? INT64_MAX)) throw errBadField("min", "min: must not be above max");
+    const key = shards === 1 ? counterKey(name) : (`${counterKey(name)}/${call.services.randomBytes(1)[0]! % shards}` as Bytes);
+    const command = { kind: "add", key, amount: String(n), min: min?.toString() ?? null, max: max?.toString() ?? null } as const;
+    const dedup = () => ({ kind: "counters", name, request: [n, min, max, shards].map(String) });
+    return deliver(call, { command, dedup, format: addedReply }, (delivery) => delivery.repeatedReply() ?? delivery.propose());
   },
-  replay: (_, { note, revision }) => addedReply(BigInt(note), revision),
 }));
 
-function addedReply(value: bigint, revision: number): ApiReply {
-  return json(200, { value: jsonNumber(value), revision }, revision);
+function addedReply(total: Bytes, revision: number): ApiReply {
+  return json(200, { value: jsonNumber(BigInt(total)), revision }, revision);
 }
 
 const read = operation("GET", "/v1/counters/{name}", () => ({

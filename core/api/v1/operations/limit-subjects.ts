@@ -1,9 +1,13 @@
-/** Operations that read and reset the rate limit of one subject: see core/recipes/counters/limit.ts and limit-subject.ts. */
+/** Operations that read and reset the rate limit of one subject: see core/recipes/counters/limit.ts. */
 import * as z from "zod";
-import type { Rule } from "../../../recipes/counters/gcra.ts";
+import { checkRead } from "../../../access/authorised-member.ts";
 import { errBadField, errPermissionDenied } from "../../../errors.ts";
-import { resetLimit } from "../../../recipes/counters/limit.ts";
-import { limitState } from "../../../recipes/counters/limit-subject.ts";
+import { rateOf } from "../../../recipes/counters/rule.ts";
+import { resetLimit, subjectKey } from "../../../recipes/counters/limit.ts";
+import { oneKey } from "../../../recipes/requests.ts";
+import { timestampMs } from "../../../recipes/timestamps.ts";
+import type { Rate } from "../../../store/counters/gcra.ts";
+import { ruleKeyOf } from "../../../store/counters/limit-usage.ts";
 import { prefixOf } from "../../../recipes/names.ts";
 import { manages } from "../framework/callers.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
@@ -38,10 +42,20 @@ const read = operation("GET", PATH, () => ({
       }),
     },
   },
-  handle: async ({ params: { name, subject }, query, context, signal }) => {
-    const rule = ruleInQuery(query);
-    const state = await limitState(context, name, subject, { rule, signal });
-    return json(200, state, state.revision);
+  handle: async ({ params: { name, subject }, query, caller, member, services }) => {
+    const rate = rateInQuery(query);
+    const key = subjectKey(name, subject);
+    await member.readBarrier();
+    const { auth, counters, revision } = services.member.store;
+    for (const one of [key, ruleKeyOf(key)]) checkRead(auth, caller, oneKey(one));
+    const now = timestampMs(services.host);
+    const plan = (n: number) => counters.planTake({ kind: "take", key, n, reserve: n, rate, mayOverride: true }, now);
+    const one = plan(1);
+    const { limit, burst } = one.rate;
+    // A refusal reports the state as it is, and the whole burst is refused unless nothing is in use.
+    const whole = plan(burst).verdict;
+    const { remaining, resetMs } = whole.ok ? { remaining: burst, resetMs: 0 } : whole;
+    return json(200, { remaining, limit, retryAfterMs: one.verdict.retryAfterMs, resetMs, revision }, revision);
   },
 }));
 
@@ -53,7 +67,6 @@ const reset = operation("DELETE", PATH, () => ({
   replay: () => empty(204),
   handle: async (call) => {
     const { name, subject } = call.params;
-    // A token for `take` also writes the subject's key, but must not reset it.
     if (!(await manages(call, prefixOf("limits", name)))) throw errPermissionDenied();
     await resetLimit(call.context, name, subject, { signal: call.signal });
     return empty(204);
@@ -62,10 +75,10 @@ const reset = operation("DELETE", PATH, () => ({
 
 export const limitSubjectOperations = [read, reset] as const;
 
-/** The rule in a query; undefined if it has none. @throws QuorateError badField if it is incomplete */
-export function ruleInQuery({ limit, per, burst }: Partial<Record<"limit" | "per" | "burst", number | undefined>>): Rule | undefined {
-  if (limit !== undefined && per !== undefined) return { limit, per: withUnit(per), burst };
-  if ((limit ?? per ?? burst) === undefined) return undefined;
+/** The rule in a query; null if it has none. @throws QuorateError badField */
+export function rateInQuery({ limit, per, burst }: Partial<Record<"limit" | "per" | "burst", number | undefined>>): Rate | null {
+  if (limit !== undefined && per !== undefined) return rateOf({ limit, per: withUnit(per), burst });
+  if ((limit ?? per ?? burst) === undefined) return null;
   const missing = limit === undefined ? "limit" : "per";
   throw errBadField(missing, `${missing}: is required for a rule in the query`);
 }

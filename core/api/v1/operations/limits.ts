@@ -1,23 +1,24 @@
 /** Operations for rate limits: see core/recipes/counters/limit.ts. */
 import * as z from "zod";
-import { errLimited, errNoSuch } from "../../../errors.ts";
-import { type Rate, rateOf } from "../../../recipes/counters/gcra.ts";
+import type { Bytes } from "../../../bytes/bytes.ts";
+import { errLimited, errNoSuch, isReason } from "../../../errors.ts";
+import { limitRule, setLimit, subjectKey } from "../../../recipes/counters/limit.ts";
 import { declaredAt } from "../../../recipes/declare.ts";
-import { type Taken, limitRule, setLimit } from "../../../recipes/counters/limit.ts";
+import { withUnit } from "../../../recipes/durations.ts";
 import { prefixOf } from "../../../recipes/names.ts";
+import type { Rate } from "../../../store/counters/gcra.ts";
+import { type Verdict, parseTaken } from "../../../store/counters/limit-usage.ts";
+import type { ApiReply } from "../../http/exchange.ts";
+import { problemReply } from "../../http/problem.ts";
+import { manages, managesLocally } from "../framework/callers.ts";
 import { idempotencyKey } from "../framework/conditions.ts";
-import { manages } from "../framework/callers.ts";
 import { durationField, nameParam } from "../framework/fields.ts";
 import { type ReplyDoc, operation } from "../framework/operation.ts";
-import { problemReply } from "../../http/problem.ts";
-import type { ApiReply } from "../../http/exchange.ts";
 import { etagOf, json } from "../framework/reply.ts";
-import type { V1Services } from "../framework/services.ts";
-import { LimitTakes, authorOf, takenIn } from "./limit-takes.ts";
-import { ruleInQuery } from "./limit-subjects.ts";
-import { sharingOf } from "./shared-writes.ts";
+import { deliver, isDuringHold } from "./counter-commands.ts";
+import { rateInQuery } from "./limit-subjects.ts";
+import { takeOrRefuse } from "./limit-takes.ts";
 import { GROUPS } from "./operation-groups.ts";
-import { withUnit } from "../../../recipes/durations.ts";
 
 const params = z.object({ name: nameParam });
 const countParam = z.coerce.number().pipe(z.int().min(1));
@@ -41,22 +42,14 @@ const LIMIT_HEADERS: NonNullable<ReplyDoc["headers"]> = {
   "ratelimit-reset": "Seconds until the full burst is available again.",
 };
 
-/** Pending decisions of each member. */
-const pendingTakes = new WeakMap<V1Services, LimitTakes>();
-
-function takesOf(services: V1Services): LimitTakes {
-  let takes = pendingTakes.get(services);
-  if (takes === undefined) pendingTakes.set(services, (takes = new LimitTakes(services.scheduler)));
-  return takes;
-}
-
 const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
   group: GROUPS.limits,
-  repeat: "note",
-  runsAtLeader: () => true,
+  repeat: "decision",
+  runsAtLeader: isDuringHold,
   summary:
     "Takes from the limit of a subject. Returns 429 if the limit is reached; `retryAfterMs` is the time after which the same request is allowed.",
-  description: "Uses the rule in the query, or otherwise the stored rule. A refused request does not count.",
+  description:
+    "Uses the rule in the query, or otherwise the stored rule. Rules with different periods count separately. A refused request does not count, and is not recorded for its idempotency key.",
   params: z.object({ name: nameParam, subject: nameParam }),
   query: z.object({
     n: countParam.default(1).describe("Number to take. Default: 1."),
@@ -81,37 +74,36 @@ const take = operation("POST", "/v1/limits/{name}/{subject}", () => ({
     },
   },
   handle: async (call) => {
-    const { query, headers, context, services } = call;
+    const { query } = call;
     const { name, subject } = call.params;
     const { n, reserve } = query;
-    const rule = ruleInQuery(query);
-    const rate = rule && rateOf(rule);
-    // A caller that may only take must not override the rule.
-    const mayOverride = (): Promise<boolean> => manages(call, prefixOf("limits", name));
-    const terms = {
-      subject,
-      n,
-      reserve,
-      rate,
-      mayOverride,
-      idempotencyKey: headers["idempotency-key"],
-      author: authorOf(call),
-      ...sharingOf(call),
-    };
-    return takenReply(await takesOf(services).take(context, name, terms, call), query);
+    const rate = rateInQuery(query);
+    const key = subjectKey(name, subject);
+    const dedup = () => ({ kind: "limits", name, request: [subject, n, reserve, rate] });
+    const format = (note: Bytes, revision: number): ApiReply => takenReply(parseTaken(note), revision, query);
+    const run = (mayOverride: boolean) =>
+      deliver(call, { command: { kind: "take", key, n, reserve: reserve ?? n, rate, mayOverride }, dedup, format }, takeOrRefuse);
+    // A caller that may only take must not override the stored rule.
+    const mayOverride = rate !== null && managesLocally(call, prefixOf("limits", name));
+    try {
+      return await run(mayOverride);
+    } catch (error) {
+      const mayBeStale = rate !== null && !mayOverride && isReason(error, "permissionDenied");
+      if (mayBeStale && (await manages(call, prefixOf("limits", name)))) return run(true);
+      throw error;
+    }
   },
-  replay: ({ query }, { note, revision }) => takenReply(takenIn(note, revision), query),
 }));
 
-function takenReply(taken: Taken, query: { readonly reserve?: number | undefined; readonly for: number }): ApiReply {
+function takenReply(taken: Verdict, revision: number, query: { readonly reserve?: number | undefined; readonly for: number }): ApiReply {
   const fields = limitHeaders(taken);
-  const { retryAfterMs, remaining, limit, resetMs, revision } = taken;
+  const { retryAfterMs, remaining, limit, resetMs } = taken;
   if (!taken.ok) return problemReply(errLimited({ retryAfterMs, remaining, limit, resetMs, revision }), fields);
   const spend = query.reserve === undefined ? {} : { spendWithinMs: query.for };
   return json(200, { taken: taken.taken, remaining, limit, resetMs, ...spend }, revision, fields);
 }
 
-function limitHeaders({ limit, remaining, resetMs }: Taken): Readonly<Record<string, string>> {
+function limitHeaders({ limit, remaining, resetMs }: Verdict): Readonly<Record<string, string>> {
   return {
     "ratelimit-limit": String(limit),
     "ratelimit-remaining": String(remaining),

@@ -15,7 +15,7 @@ import { json } from "../framework/reply.ts";
 import { GROUPS, type GroupName } from "./operation-groups.ts";
 import { countsOf, countsOut } from "./queues/queue-counts.ts";
 
-const DESCRIPTION = "A name is listed while it has any keys in the store.";
+const DESCRIPTION = "A name is listed while the store has any data for it.";
 const NAMES_MAX = 1_000;
 /** Number of names that are looked up without letting other requests run. */
 const NAMES_AT_ONCE = 100;
@@ -104,6 +104,9 @@ function firstKey(store: StoreView, parts: readonly KeyRange[], from: Bytes): By
   for (let at = firstIndex(parts.length, (one) => parts[one]!.end <= from); at < parts.length; at++) {
     const { key, end } = parts[at]!;
     const [kv] = store.range(readOf({ key: key > from ? key : from, end }, { limit: 1, keysOnly: true, skipCount: true })).kvs;
+    // The subjects of rate limits are not keys.
+    const subject = store.counters.subjectFrom(key > from ? key : from);
+    if (subject !== undefined && subject < (kv?.key ?? end)) return subject;
     if (kv !== undefined) return kv.key;
   }
   return undefined;

@@ -1,0 +1,116 @@
+/** Keeps the subjects of rate limits in memory, in two trees: by key, and by the time at which they are due. */
+import { type Bytes, EMPTY, standalone } from "../../bytes/bytes.ts";
+import { assert } from "../../invariant.ts";
+import { CountedTree } from "../mvcc/counted-tree.ts";
+import type { KeyBounds } from "../mvcc/key-range.ts";
+import { finishHash, hashBytes, hashNumber } from "../mvcc/version.ts";
+import type { SubjectRow, SubjectTable, SubjectTotals } from "../state-storage-port.ts";
+
+/** Memory of a subject besides its key and its usages, in bytes. */
+const SUBJECT_OVERHEAD_BYTES = 200;
+/** A safe integer has at most this many digits in base 36. */
+const TIME_CHARS = 11;
+/** Building both trees anew is faster than removing more than this part of their entries. */
+const REBUILD_PART = 1 / 16;
+
+export const NO_SUBJECTS: SubjectTotals = { size: 0, bytes: 0, hash: 0 };
+
+/** The totals after a row was added (1) or removed (-1). */
+export function withRow({ size, bytes, hash }: SubjectTotals, { key, dueMs, usages }: SubjectRow, sign: 1 | -1): SubjectTotals {
+  const ofRow = finishHash(hashBytes(hashNumber(hashBytes(0x61c88647, key), dueMs), usages));
+  return {
+    size: size + sign,
+    bytes: bytes + sign * (key.length + usages.length + SUBJECT_OVERHEAD_BYTES),
+    hash: (hash + sign * ofRow) >>> 0,
+  };
+}
+
+/** The totals of some rows. O(n). */
+export function totalsOf(rows: Iterable<SubjectRow>): SubjectTotals {
+  let totals = NO_SUBJECTS;
+  for (const row of rows) totals = withRow(totals, row, 1);
+  return totals;
+}
+
+/** Recomputes the totals of a table. @param indexed the number of entries in its index by time @throws InvariantError */
+export function checkTotals(table: SubjectTable, indexed: number): void {
+  const [found, kept] = [JSON.stringify(totalsOf(table.rows())), JSON.stringify(table.totals)];
+  assert(found === kept, () => `the subjects add up to ${found}, but the table has ${kept}`);
+  assert(indexed === table.totals.size, () => `there are ${table.totals.size} subjects, but ${indexed} are due at some time`);
+}
+
+const dueKeyOf = ({ dueMs, key }: SubjectRow): Bytes => [dueMs.toString(36).padStart(TIME_CHARS, "0"), key].join("") as Bytes;
+const none = (): boolean => false;
+
+export class MemorySubjectTable implements SubjectTable {
+  totals = NO_SUBJECTS;
+  #byKey = new CountedTree<SubjectRow>(none, ({ key }) => key);
+  #byTime = new CountedTree<Bytes>(none, (dueKey) => dueKey);
+
+  get(key: Bytes): SubjectRow | undefined {
+    return this.#byKey.find(key);
+  }
+
+  set({ key, dueMs, usages }: SubjectRow): void {
+    const old = this.#byKey.find(key);
+    const row = { key: old?.key ?? standalone(key), dueMs, usages: standalone(usages) };
+    this.#byKey.setFound(row.key, row);
+    this.totals = withRow(old === undefined ? this.totals : withRow(this.totals, old, -1), row, 1);
+    if (old?.dueMs === dueMs) return;
+    if (old !== undefined) this.#unindex(old);
+    const dueKey = dueKeyOf(row);
+    this.#byTime.find(dueKey);
+    this.#byTime.setFound(dueKey, dueKey);
+  }
+
+  #unindex(row: SubjectRow): void {
+    this.#byTime.find(dueKeyOf(row));
+    this.#byTime.removeFound();
+  }
+
+  delete({ from, to }: KeyBounds): void {
+    const isInside = (key: string): boolean => key >= from && (to === null || key < to);
+    const cursor = this.#byKey.seek(from);
+    const deleted: SubjectRow[] = [];
+    for (let row = cursor.step(false); row !== undefined && isInside(row.key); row = cursor.step(false)) deleted.push(row);
+    for (const row of deleted) this.totals = withRow(this.totals, row, -1);
+    if (deleted.length > this.#byKey.size * REBUILD_PART) {
+      this.#byKey.load(this.rows().filter(({ key }) => !isInside(key)));
+      this.#byTime.load(this.#byTime.entriesFrom(EMPTY, Infinity).filter((dueKey) => !isInside(dueKey.slice(TIME_CHARS))));
+      return;
+    }
+    for (const row of deleted) {
+      this.#byKey.find(row.key);
+      this.#byKey.removeFound();
+      this.#unindex(row);
+    }
+  }
+
+  keyFrom(key: Bytes): Bytes | undefined {
+    return this.#byKey.seek(key).step(false)?.key;
+  }
+
+  firstDue(nowMs: number): SubjectRow | undefined {
+    const dueKey = this.#byTime.seek(EMPTY).step(false);
+    if (dueKey === undefined || parseInt(dueKey.slice(0, TIME_CHARS), 36) > nowMs) return undefined;
+    return this.get(dueKey.slice(TIME_CHARS) as Bytes);
+  }
+
+  rows(): SubjectRow[] {
+    return this.#byKey.entriesFrom(EMPTY, Infinity);
+  }
+
+  adopt(read: SubjectTable): void {
+    assert(read instanceof MemorySubjectTable, () => "snapshots are read into in-memory tables");
+    this.totals = read.totals;
+    this.#byKey = read.#byKey;
+    this.#byTime = read.#byTime;
+  }
+
+  check(): void {
+    this.#byKey.check();
+    this.#byTime.check();
+    checkTotals(this, this.#byTime.size);
+    for (const row of this.rows()) assert(this.#byTime.get(dueKeyOf(row)) !== undefined, () => `subject ${row.key} would never expire`);
+  }
+}
