@@ -8,12 +8,12 @@ import { EMPTY, ascii } from "../bytes/bytes.ts";
 import { closeBarrier, openBarrier } from "../recipes/locks/barrier.ts";
 import type { RecipeContext } from "../recipes/client-port.ts";
 import { publishConfig, setConfigSchema } from "../recipes/config/config.ts";
-import { addToCounter, deleteCounter, setCounter } from "../recipes/counters/counter.ts";
+import { counterKey, deleteCounter, setCounter } from "../recipes/counters/counter.ts";
 import { campaign } from "../recipes/locks/election.ts";
 import { checkFence } from "../recipes/locks/fence.ts";
 import * as recipes from "../../client/operations/recipes-here.ts";
 import { Membership } from "../../client/registry/membership.ts";
-import { resetLimit, setLimit, takeFromLimit } from "../recipes/counters/limit.ts";
+import { resetLimit, setLimit, subjectKey } from "../recipes/counters/limit.ts";
 import { acquireLock } from "../recipes/locks/lock.ts";
 import { PoolMember } from "../../client/registry/pool-member.ts";
 import { acknowledge, extendMessage, rejectMessage } from "../recipes/queues/queue-flight.ts";
@@ -33,6 +33,7 @@ import { deleteTask, directTask, forgetWorker, reportProgress } from "../recipes
 import { deleteCursor, moveCursor, publish, setRetention } from "../recipes/queues/topic.ts";
 import type { AuthChange } from "../store/auth/auth-change.ts";
 import type { AuthStore } from "../store/auth/auth-store.ts";
+import type { CounterCommand } from "../store/counters/counter-command.ts";
 import { permissionOfEntry } from "../tokens/role-entries.ts";
 import { overlay } from "../overlay.ts";
 import type { Member } from "../replica/member.ts";
@@ -74,7 +75,8 @@ function userWith(allow: string | undefined): string {
 function clientOf(allow?: string, isFromRecipe = true): RecipeContext {
   const scope = allow === undefined ? undefined : new Scope({ restrictions: [{ allow: [allow] }] });
   const caller = grantedTo === "role" ? { user: userWith(allow) } : { user: "", ...(scope && { scope }) };
-  const store = new MemberStore(new AuthorisedMember(member, caller), {
+  const authorised = new AuthorisedMember(member, caller);
+  const store = new MemberStore(authorised, {
     scheduler: instantScheduler(),
     maxTxnOps: 128,
     minLeaseTtlSeconds: 2,
@@ -88,8 +90,16 @@ function clientOf(allow?: string, isFromRecipe = true): RecipeContext {
     randomBytes: (count: number) => crypto.getRandomValues(new Uint8Array(count)),
     background: () => {},
   };
-  return { store: Object.assign(store, { recipes }), host };
+  const propose = (command: CounterCommand) => authorised.propose(command, { isFromRecipe });
+  return { store: Object.assign(store, { recipes, propose }), host };
 }
+
+const proposeAs = ({ store }: RecipeContext, command: CounterCommand): Promise<unknown> =>
+  (store as unknown as Pick<Member, "propose">).propose(command);
+const addTo = (context: RecipeContext, key: string): Promise<unknown> =>
+  proposeAs(context, { kind: "add", key: ascii(key), amount: "5", min: null, max: null });
+const takeTwo: Action = (context) =>
+  proposeAs(context, { kind: "take", key: subjectKey("x", "ann"), n: 2, reserve: 2, rate: null, mayOverride: false });
 
 type Action = (context: RecipeContext) => Promise<unknown>;
 
@@ -182,16 +192,9 @@ const USES: readonly (readonly [entry: string, action: Action, before?: Action])
       await forgetWorker(context, "x", "me");
     },
   ],
-  ["counters:x:add", (context) => addToCounter(context, "x", 1n, once)],
-  ["counters:x:add", (context) => addToCounter(context, "x", -1n), (context) => setCounter(context, "x", 5n)],
-  ["counters:x:add", (context) => addToCounter(context, "x", 1n, { shards: 4 })],
-  ["limits:x:take", (context) => takeFromLimit(context, "x", "ann", once), (context) => setLimit(context, "x", { limit: 9, per: "1m" })],
-  [
-    "limits:x:take",
-    async (context) => {
-      for (let n = 0; n < 3; n++) expect((await takeFromLimit(context, "x", "ann", { rule: { limit: 6, per: "1m" } })).ok).toBe(true);
-    },
-  ],
+  ["counters:x:add", (context) => addTo(context, counterKey("x"))],
+  ["counters:x:add", (context) => addTo(context, `${counterKey("x")}/3`)],
+  ["limits:x:take", takeTwo, (context) => setLimit(context, "x", { limit: 9, per: "1m" })],
   ["fences:x:advance", async (context) => [await checkFence(context, "x", 1n), await checkFence(context, "x", 2n)]],
   ["groups:x:join", async (context) => (await Membership.join(context, "x", {})).leave()],
   ["pools:x:report", async (context) => (await PoolMember.join(context, "x", "n1", {})).leave()],
@@ -297,10 +300,10 @@ const publishThree =
   };
 const exhaust: Action = async (context) => {
   await setLimit(context, "x", { limit: 2, per: "1h" });
-  await takeFromLimit(context, "x", "ann", { n: 2 });
+  await takeTwo(context);
 };
 const gated: Action = (context) => setGate(context, "x", { kind: "manual", open: false, mode: "latch" });
-const counted: Action = (context) => addToCounter(context, "x", 5n);
+const counted: Action = (context) => addTo(context, counterKey("x"));
 const fenced: Action = (context) => checkFence(context, "x", 5n);
 const move =
   (value: string, copies = 1): Action =>
@@ -319,10 +322,6 @@ const MISUSES: readonly (readonly [entry: string, what: string, before: Action, 
   ["topics:x:publish", "revoke the lease of the events", publishThree(null), revokeLeaseOf("topics/x/e/")],
   ["limits:x:take", "reset a subject", exhaust, (context) => resetLimit(context, "x", "ann")],
   ["limits:x:take", "overwrite a subject", exhaust, write(putOp(ascii("/quorate/limits/x/ann"), ascii('{"tat":0,"part":0}')))],
-  ["limits:x:take", "set a subject back", exhaust, swap("limits/x/ann", withFields({ tat: 0 }))],
-  ["limits:x:take", "claim another rule", exhaust, swap("limits/x/ann", withFields({ under: [1, 1, 1e12] }))],
-  ["limits:x:take", "move a subject to its own lease", exhaust, swap("limits/x/ann", String, newLease)],
-  ["limits:x:take", "revoke the lease of a subject", exhaust, revokeLeaseOf("limits/x/ann")],
   ["counters:x:add", "overwrite the total", counted, write(putOp(ascii("/quorate/counters/x"), ascii("0")))],
   ["counters:x:add", "add by itself", counted, swap("counters/x", () => "6")],
   ["counters:x:add", "let it expire", counted, swap("counters/x", String, newLease)],
@@ -379,8 +378,8 @@ test("a reader of a queue sees messages and a condition that is due, and changes
 });
 
 test("clients with different permissions may share a recipe's lease", async () => {
-  await addToCounter(clientOf(), "y", 1n, once);
-  await addToCounter(clientOf("counters:x:add"), "x", 1n, once); // a new client, which grants the lease again
+  await publish(clientOf(), "y", body, once);
+  await publish(clientOf("topics:x:publish"), "x", body, once); // a new client, which grants the lease again
 });
 
 test("a token cannot touch the list of revoked tokens, whatever keys it allows", async () => {

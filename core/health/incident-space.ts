@@ -109,6 +109,11 @@ async function describe(services: HealthServices, { name, store }: NamedStore, i
       bytes: recordBytes(store),
       advice: `They expire after a day. Use fewer, or have an administrator raise the quota: ${raise}.`,
     },
+    {
+      what: "subjects of rate limits",
+      bytes: store.counters.subjects.bytes,
+      advice: `They expire when their tokens are back. To reset all of one limit: ${command("del --prefix /quorate/limits/NAME/")}.`,
+    },
     ...prefixes.filter((one) => one.prefix !== DEDUP_PREFIX && (isKind(one.prefix) || isReadable(one))).map((one) => partOf(one, command)),
   ];
   const list = command('get "" --prefix --keys-only --limit 100');

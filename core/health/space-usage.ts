@@ -51,7 +51,7 @@ export async function measureSpace(store: StoreView, pause: Pause): Promise<Spac
   if (!store.isPersistent) return { historyBytes: historyBytes(store), prefixes };
   // A database would have to read every revision for the exact size.
   const liveBytes = Math.max(totalOf(prefixes), store.estimateSize({ key: ZERO, end: ZERO }).bytes);
-  return { historyBytes: Math.max(0, usedBytes - liveBytes), prefixes };
+  return { historyBytes: Math.max(0, usedBytes - liveBytes - store.counters.subjects.bytes), prefixes };
 }
 
 export const totalOf = (parts: readonly { readonly bytes: number }[]): number => parts.reduce((sum, { bytes }) => sum + bytes, 0);

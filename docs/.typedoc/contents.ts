@@ -183,7 +183,7 @@ export const CONTENTS: readonly PageContents[] = [
     guides: ["recipes/limits"],
     sections: [
       { title: "Counters", modules: recipe("counter"), first: ["q.counter", "q.sequence"] },
-      { title: "Rate limits", modules: recipe("limit|limiter|limit-subject|gcra"), first: ["q.limiter"] },
+      { title: "Rate limits", modules: recipe("limit|limiter|rule"), first: ["q.limiter"] },
     ],
   },
   {

@@ -11,7 +11,7 @@ import type { CommandBody, StoreCommand } from "../../../core/store/command.ts";
 import { HASH_BYTES, Seal } from "../../../core/store/snapshot/snapshot-seal.ts";
 import { writeSnapshot } from "../../../core/store/snapshot/snapshot-writer.ts";
 import type { StateWriter } from "../../../core/store/snapshot/snapshot.ts";
-import { NAMESPACE_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
+import { COUNTER_STATE_VERSION, NAMESPACE_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { MemoryLeaseTable } from "../../../core/store/lease/lease-table.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";
 import { putOf } from "../../support/storage/sample-backup.ts";
@@ -35,6 +35,7 @@ function stateOf(seed: number): StateMachine {
   const log = new RandomLog(seed, state);
   const names = seed % 2 === 0 ? ["one", "three", "two"] : [];
   if (names.length > 0) state.apply({ kind: "rules", rules: NAMESPACE_STATE_VERSION, time: 0 }, { index: 0, term: 1 });
+  if (seed % 4 === 0) state.apply({ kind: "rules", rules: COUNTER_STATE_VERSION, time: 0 }, { index: 0, term: 1 });
   const others = names.map((name, at) => ({ name, log: new RandomLog(1_000 * seed + at, state.namespace(name)) }));
   for (let count = 0; count < ENTRIES; count++) {
     const { command, index, term } = log.next();

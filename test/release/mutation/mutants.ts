@@ -41,8 +41,8 @@ export const BUGS: readonly Mutant[] = [
     edits: [
       {
         file: "core/store/state-machine.ts",
-        find: "this.state.sessions.keep(session, outcome, this.state.clockMs, this.#recordsRequests);",
-        replace: "if (outcome.ok) this.state.sessions.keep(session, outcome, this.state.clockMs, this.#recordsRequests);",
+        find: "this.state.sessions.keep(session, kept, this.state.clockMs, this.#recordsRequests);",
+        replace: "if (outcome.ok) this.state.sessions.keep(session, kept, this.state.clockMs, this.#recordsRequests);",
       },
     ],
   },

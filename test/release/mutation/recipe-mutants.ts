@@ -1,4 +1,4 @@
-/** Mutants for deduplication, recipe permissions, push, queues and schedules. Their tests are in many folders, so each names its own. */
+/** Mutants for deduplication, recipe permissions, counters, rate limits, push, queues and schedules. Their tests are in many folders, so each names its own. */
 import type { Mutant } from "./mutant.ts";
 
 export const RECIPE_BUGS: readonly Mutant[] = [
@@ -25,6 +25,80 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     what: "a caller's own transaction may make the writes that a verb reserves for its recipe",
     edits: [{ file: "core/access/verb-access.ts", find: "!isFromRecipe || ", replace: "" }],
     detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "lower the fence" },
+  },
+  {
+    id: "counter-forgets-request",
+    what: "a repeated addition or take counts twice",
+    edits: [{ file: "core/store/counters/counters.ts", find: "return ok ? {", replace: "return !ok ? {" }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "is kept in its session" },
+  },
+  {
+    id: "counter-ignores-conditions",
+    what: "an addition or take runs although its guard is lost",
+    edits: [{ file: "core/store/counters/counters.ts", find: "if (!plan.succeeded) return executePlan(plan, context);", replace: "" }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "has no effect if they fail" },
+  },
+  {
+    id: "counter-ignores-shards",
+    what: "a bound does not count the shards",
+    edits: [{ file: "core/store/counters/counter-value.ts", find: "own + sumOf(shards)", replace: "own" }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "bounds the total with the shards" },
+  },
+  {
+    id: "counter-needs-no-permission",
+    what: "any caller may add and take",
+    edits: [{ file: "core/store/auth/touched-keys.ts", find: "return touchCounter(command, touch);", replace: "return;" }],
+    detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "a verb allows what its name says" },
+  },
+  {
+    id: "limit-periods-refill-each-other",
+    what: "a take under one period drops what is used under the others",
+    edits: [{ file: "core/store/counters/limit-usage.ts", find: ".slice(0, USAGES_MAX - 1)", replace: ".slice(0, 0)" }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "different periods separately" },
+  },
+  {
+    id: "limit-anyone-overrides",
+    what: "a caller that may only take overrides the stored rule",
+    edits: [{ file: "core/store/counters/limit-usage.ts", find: "isOverride && !command.mayOverride", replace: "false" }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "the permission to override" },
+  },
+  {
+    id: "limit-expires-by-old-rule",
+    what: "a subject is deleted although a slower rule needs it",
+    edits: [{ file: "core/store/counters/limit-usage.ts", find: "Math.max(byStored, ", replace: "Math.max(0, " }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "has become slower needs them" },
+  },
+  {
+    id: "limit-upgrade-forgets-keys",
+    what: "what subjects have used is lost when the hold ends",
+    edits: [{ file: "core/store/counters/counters.ts", find: "usagesIn(store.get(command.key))", replace: "[]" }],
+    detectedBy: { file: "core/store/counters/counters.test.ts", name: "continues from the key" },
+  },
+  {
+    id: "limit-refuses-from-stale-state",
+    what: "a member that is behind refuses a take",
+    edits: [{ file: "core/api/v1/operations/limit-takes.ts", find: "await call.member.readBarrier();", replace: "" }],
+    detectedBy: { file: "test/integration/v1/counter-commands.test.ts", name: "a member that is behind" },
+  },
+  {
+    id: "limit-flood-reaches-log",
+    what: "concurrent takes beyond the limit are proposed",
+    edits: [{ file: "core/api/v1/operations/limit-takes.ts", find: "ahead.tokens + command.n <=", replace: "command.n <=" }],
+    detectedBy: { file: "test/integration/v1/counter-commands.test.ts", name: "a flood writes only" },
+  },
+  {
+    id: "limit-refusal-needs-no-permission",
+    what: "any caller learns the state of an exhausted subject",
+    edits: [
+      { file: "core/api/v1/operations/counter-commands.ts", find: 'checkAccess(auth, caller, "recipePut", oneKey(key));', replace: "" },
+    ],
+    detectedBy: { file: "test/integration/v1/counter-commands.test.ts", name: "a reply without a command" },
+  },
+  {
+    id: "limit-refusal-outlives-reset",
+    what: "a process keeps refusing a subject that it has reset",
+    edits: [{ file: "client/counters/known-refusals.ts", find: "refusals.delete(path);", replace: "" }],
+    detectedBy: { file: "test/integration/client/counters/limiter.test.ts", name: "by any client of the process" },
   },
   {
     id: "push-accepts-other-report",

@@ -17,8 +17,10 @@ import {
 } from "../../../core/store/sessions.ts";
 import type { StateWriter } from "../../../core/store/snapshot/snapshot.ts";
 import type { LeaseTable, SessionTable, StateStorage } from "../../../core/store/state-storage-port.ts";
+import { COUNTER_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";
 import { likelyCommand } from "../random/likely-command.ts";
+import { RandomLog } from "../random/random-log.ts";
 import { rangeOf } from "./version-store-port.ts";
 
 /** A new, empty storage, and how to use it. */
@@ -176,6 +178,27 @@ export function stateStorageContract(name: string, setup: () => StorageUnderTest
       expect(versions.reclaimable(Infinity, { after: -1, upTo: 700 }).bytes).toBe(all.bytes - some.bytes);
       versions.compact(700);
       expect(versions.reclaimable(1, { after: 700, upTo: 700 }).bytes).toBe(0);
+    });
+
+    test("subjects of rate limits are the same as in memory, also after a restart and in a restored state", async () => {
+      const { storage, transaction = atOnce, reopen, maintain } = setup();
+      const [state, model] = [new StateMachine({ ...QUOTA, storage }), new StateMachine(QUOTA)];
+      for (const one of [state, model]) run(one, [[{ kind: "rules", rules: COUNTER_STATE_VERSION }, undefined]], transaction);
+      const random = new RandomLog(1, model);
+      const sizes = new Set<number>();
+      for (let n = 0; n < 400 || model.counters.subjects.size === 0; n++) {
+        const { command, ...position } = random.next();
+        state.within(transaction, () => expect(state.apply(command, position)).toEqual(model.apply(command, position)));
+        if (n > 200) maintain?.(storage);
+        sizes.add(model.counters.subjects.size);
+      }
+      const other = setup();
+      const restored = new StateMachine({ ...QUOTA, storage: other.storage });
+      await restored.restore(inChunks(snapshotOf(model)), other.transaction);
+      const subjectsOf = (one: StateMachine) => (one.check(), [one.hash(), one.state.subjects.rows(), one.counters.subjectFrom(b("/"))]);
+      const all = [state, restored, reopen === undefined ? state : new StateMachine({ ...QUOTA, storage: reopen() })];
+      expect(all.map(subjectsOf)).toEqual(all.map(() => subjectsOf(model)));
+      expect(sizes.size).toBeGreaterThan(3);
     });
 
     stored(setup, runs);

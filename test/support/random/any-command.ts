@@ -70,6 +70,13 @@ const { txn } = fc.letrec<{ txn: TxnRequest; operation: Operation }>((tie) => ({
 
 const optional = <T>(one: fc.Arbitrary<T>) => fc.option(one, { nil: null });
 
+const amount = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).map(String);
+const rate = fc.record({ limit: number, perMs: number, burst: number });
+const counterCommand = fc.oneof(
+  fc.record({ kind: fc.constant("add"), key: bytes, amount, min: optional(amount), max: optional(amount) }),
+  fc.record({ kind: fc.constant("take"), key: bytes, n: number, reserve: number, rate: optional(rate), mayOverride: fc.boolean() }),
+);
+
 const bodies = fc.oneof(
   typed(fc.record({ kind: fc.constant("put"), ...put })),
   typed(fc.record({ kind: fc.constant("append"), ...append })),
@@ -79,6 +86,9 @@ const bodies = fc.oneof(
   fc.record({ kind: fc.constant("leaseGrant"), id: lease, ttlSeconds: number }),
   fc.record({ kind: fc.constant("leaseRevoke"), id: lease, term: number }),
   fc.record({ kind: fc.constant("leaseCheckpoint"), remainingMs: fc.array(fc.tuple(lease, number), { maxLength: 20 }), term: number }),
+  counterCommand,
+  fc.tuple(counterCommand, txn).map(([command, conditions]) => ({ ...command, conditions })),
+  fc.constant({ kind: "expireSubjects" }),
   fc.record({ kind: fc.constant("hashMark"), term: number }),
   fc.record({ kind: fc.constant("hashVerify"), index: number, hash: number, term: number }),
   fc.record({ kind: fc.constant("request"), action: fc.constantFrom("claim", "record", "release", "refuse"), text: bytes }),

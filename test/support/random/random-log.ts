@@ -1,6 +1,6 @@
 /**
- * Random logs of everything that members write: keys, transactions, leases, v2 nodes, users and roles, sessions, alarms and compactions.
- * There are few names, so that commands meet what earlier ones have left, and many are refused.
+ * Random logs of everything that members write: keys, transactions, leases, v2 nodes, counters, rate limits, users and roles, sessions,
+ * alarms and compactions. There are few names, so that commands meet what earlier ones have left, and many are refused.
  */
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { AuthChange } from "../../../core/store/auth/auth-change.ts";
@@ -15,6 +15,7 @@ import type {
   TxnRequest,
 } from "../../../core/store/command.ts";
 import { SESSION_IDLE_MS_MAX } from "../../../core/store/sessions.ts";
+import { COUNTER_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import type { StateMachine } from "../../../core/store/state-machine.ts";
 import { SeededRandom } from "./seeded-random.ts";
 
@@ -34,6 +35,9 @@ const USERS = ["root", "ann", "bob", ""];
 const ROLES = ["root", "reader", "writer", ""];
 const MEMBERS = ["1", "18446744073709551615"];
 const CLIENTS = ["c1", "c2", "once k1", "once k2", "once k3"];
+const COUNTERS = ["/quorate/counters/c", "/quorate/counters/c/1", "a"] as Bytes[];
+const SUBJECTS = ["a/1", "a/2", "a/3", "b/1"].map((name) => `/quorate/limits/${name}` as Bytes);
+const RULE_KEY = "/quorate/limits/a/.rule" as Bytes;
 const HASH = "plain:pw";
 /** Ids of the leases of v2 nodes begin here. */
 const OWN_LEASES = /^46116860184273/;
@@ -51,7 +55,7 @@ const SECURED: readonly AuthChange[] = [
 /** Draws one entry after the other. */
 export class RandomLog {
   readonly #rng: SeededRandom;
-  readonly #state: Pick<StateMachine, "revision" | "leaseTable" | "auth" | "clockMs">;
+  readonly #state: Pick<StateMachine, "revision" | "leaseTable" | "auth" | "clockMs" | "rules">;
   #index = 0;
   #term = 1;
   #time = 1_700_000_000_000;
@@ -60,7 +64,7 @@ export class RandomLog {
   readonly #first: AuthChange[];
 
   /** @param state the state so far, so that the log can refer to existing leases, revisions and users */
-  constructor(seed: number, state: Pick<StateMachine, "revision" | "leaseTable" | "auth" | "clockMs">) {
+  constructor(seed: number, state: Pick<StateMachine, "revision" | "leaseTable" | "auth" | "clockMs" | "rules">) {
     this.#rng = new SeededRandom(seed, "log");
     this.#state = state;
     this.#first = this.#rng.hit(0.5) ? SECURED.slice() : [];
@@ -86,12 +90,13 @@ export class RandomLog {
 
   #body(): StoreCommand {
     const rng = this.#rng;
+    if (this.#state.rules >= COUNTER_STATE_VERSION && rng.hit(0.4)) return this.#counterCommand();
     const term = rng.pick([0, this.#term, this.#term, this.#term - 1]);
     const kind = rng.pick([
       ...["put", "put", "put", "put", "append", "delete", "txn", "txn", "txn", "txn", "v2", "v2", "v2", "v2", "v2", "v2"],
       ...["leaseGrant", "leaseGrant", "leaseRevoke", "leaseCheckpoint", "compact", "auth", "auth", "auth", "alarm", "alarm"],
       ...["hashMark", "hashVerify"],
-    ]) as Exclude<StoreCommand["kind"], "raise" | "rules" | "request" | "namespaceChange">;
+    ]) as Exclude<StoreCommand["kind"], "raise" | "rules" | "request" | "namespaceChange" | "add" | "take" | "expireSubjects">;
     switch (kind) {
       case "put":
         return { kind, ...this.#put() };
@@ -131,6 +136,38 @@ export class RandomLog {
           prevIndex: rng.hit(0.1) ? this.#state.revision - rng.int(0, 5) : null,
           prevExist: rng.hit(0.2) ? rng.hit(0.5) : null,
         };
+    }
+  }
+
+  #counterCommand(): StoreCommand {
+    const rng = this.#rng;
+    const limit = rng.pick([1, 7, 999_999_937]);
+    const rate = { limit, perMs: rng.pick([1_000, 60_000, 2_592_000_000]), burst: rng.pick([3, limit]) };
+    const plain = { lease: "0", prevKv: false, ignoreValue: false, ignoreLease: false };
+    const record = {
+      op: "put",
+      ...plain,
+      key: "record" as Bytes,
+      value: "digest" as Bytes,
+      lease: rng.pick(LEASES),
+      ...this.#typed(),
+    } as const;
+    const conditions = rng.hit(0.2) ? { conditions: { compare: [this.#compare()], success: [record], failure: [] } } : {};
+    const [n, bound] = [rng.int(1, 4), () => rng.pick([null, null, "0", "9"])];
+    switch (rng.int(0, 11)) {
+      case 0:
+        return { kind: "expireSubjects" };
+      case 1:
+        return { kind: "put", ...plain, key: RULE_KEY, value: JSON.stringify({ limit, per: rate.perMs, burst: rate.burst }) as Bytes };
+      case 2:
+        return { kind: "delete", key: rng.pick([...SUBJECTS, RULE_KEY]), end: rng.pick(["" as Bytes, SUBJECTS[2]!]), prevKv: false };
+      case 3:
+      case 4:
+        return { kind: "add", key: rng.pick(COUNTERS), amount: String(rng.int(-5, 5)), min: bound(), max: bound(), ...conditions };
+      default: {
+        const rule = { rate: rng.hit(0.4) ? null : rate, mayOverride: rng.hit(0.8) };
+        return { kind: "take", key: rng.pick(SUBJECTS), n, reserve: n * rng.int(1, 2), ...rule, ...conditions };
+      }
     }
   }
 

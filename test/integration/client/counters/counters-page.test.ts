@@ -71,27 +71,6 @@ describe("Options", () => {
     await run(counter.set(1n, await lastChange()));
     expect(await run(counter.get())).toBe(1n);
   });
-
-  test("the store combines concurrent additions with the same user and token into one write", async () => {
-    const before = store.revision;
-    await together(20, () => counter.add());
-    expect(store.revision - before).toBeLessThan(10);
-  });
-
-  test("those with bounds, shards, a guard or your own idempotency key are written separately", async () => {
-    const headers = { "quorate-guard": (await run(q.lock("l"))).guardHeader };
-    const additions: ((at: number) => Promise<unknown>)[] = [
-      () => counter.add(1n, { min: 0n }),
-      () => network.fetch("http://store.test/v1/counters/c", { method: "POST", headers }),
-      (at) => counter.add(1n, { idempotencyKey: `k${at}` }),
-      () => counter.add(1n, { shards: 2 }),
-    ];
-    for (const add of additions) {
-      const before = store.revision;
-      await together(10, add);
-      expect(store.revision - before).toBe(10);
-    }
-  });
 });
 
 describe("Guarantees", () => {

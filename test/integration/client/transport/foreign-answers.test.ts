@@ -107,13 +107,8 @@ const OPERATIONS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "
   enterRendezvous: (q) => enterRendezvous(q, "a", 2),
   queueForRendezvous: (q) => queueForRendezvous(q, "a", 2),
   leaveRendezvous: (q) => leaveRendezvous(q, "a", { generation: 1, lease: "7" }),
-  addToCounter: (q) => addToCounter(q, "a", 1n),
   setCounter: (q) => setCounter(q, "a", 1n),
   directTask: (q) => directTask(q, "a", EMPTY),
-  takeFromLimit: (q) => takeFromLimit(q, "a", "me"),
-  limitState: (q) => limitState(q, "a", "me"),
-  resetLimit: (q) => new Limiter(q, "a").reset("me"),
-  deleteLimit: (q) => deleteLimit(q, "a"),
   deleteQueue: (q) => deleteQueue(q, "a"),
   deleteSemaphore: (q) => deleteSemaphore(q, "a"),
   deleteTopic: (q) => deleteTopic(q, "a"),
@@ -140,6 +135,11 @@ const OPERATIONS: Readonly<Record<Exclude<keyof typeof recipes, "unregister" | "
 };
 
 const OTHER_REQUESTS: Readonly<Record<string, Call>> = {
+  addToCounter: (q) => addToCounter(q, "a", 1n),
+  takeFromLimit: (q) => takeFromLimit(q, "a", "me"),
+  limitState: (q) => limitState(q, "a", "me"),
+  resetLimit: (q) => new Limiter(q, "a").reset("me"),
+  deleteLimit: (q) => deleteLimit(q, "a"),
   resumeHold: (q) => resumeHold(q, HOLD),
   breakLock: (q) => breakLock(q, "a"),
   closeBarrier: (q) => closeBarrier(q, "a", { ttl: "5s" }),

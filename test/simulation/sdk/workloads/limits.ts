@@ -1,5 +1,5 @@
 /** Clients that take from rate limits: together from one subject, alone from their own, and in bursts. */
-import { setLimit, takeFromLimit } from "../../../../client/tiny.ts";
+import { limitState, setLimit, takeFromLimit } from "../../../../client/tiny.ts";
 import { ClientProcess } from "../client-process.ts";
 import type { Lab } from "../lab.ts";
 
@@ -52,16 +52,19 @@ function checkRate({ report }: Lab, allowed: readonly Allowed[]): void {
 
 /** Takes from a subject that nobody else uses. If that is refused, tries again exactly when the answer says. */
 async function retryAfter(lab: Lab, { q, name }: ClientProcess, limit: string): Promise<void> {
+  const sentMs = lab.now;
   const first = await lab.attempt(takeFromLimit(q, limit, name));
   if (first.kind !== "done" || first.value.ok) return;
-  const { retryAfterMs, revision } = first.value;
+  const { retryAfterMs } = first.value;
+  const dueMs = sentMs + retryAfterMs;
   const refusal = `${name} was told at ${lab.now} ms to retry after ${retryAfterMs} ms`;
   lab.report.check("limit-refill", retryAfterMs <= REFILL_MS + CLOCK_ERROR_MS, refusal);
   await lab.time.sleep(retryAfterMs);
   const second = await lab.attempt(takeFromLimit(q, limit, name));
-  // A copy of the refused request counts as someone else who was faster.
-  const wasTaken = lab.writes(`/quorate/limits/${limit}/${name}`).some((one) => one.type === "put" && one.revision > revision);
-  if (second.kind === "done") lab.report.check("limit-retry-after", second.value.ok || wasTaken, `${refusal}, and was refused again`);
+  if (second.kind !== "done") return;
+  // A late copy of a refused request counts as someone else who was faster. It moves the time of the next token by a whole refill.
+  const wasTaken = lab.now + second.value.retryAfterMs >= dueMs + REFILL_MS - CLOCK_ERROR_MS;
+  lab.report.check("limit-retry-after", second.value.ok || wasTaken, `${refusal}, and was refused again`);
 }
 
 /** Uses up a strict rule, and relaxes it. */
@@ -80,7 +83,6 @@ async function changeRule(lab: Lab, { q, name }: ClientProcess, limit: string): 
 /** All take at once from a subject that has enough for all. None may be refused. */
 async function contend(lab: Lab, clients: readonly ClientProcess[], subject: string): Promise<void> {
   const rule = { limit: 1, per: "1h", burst: 1_000 };
-  // A member combines its own requests, so it takes a steady load at several members for one of them to keep losing.
   const takeMany = async ({ q }: ClientProcess) => {
     const own = [];
     for (let n = 0; n < 20; n++) own.push(await lab.attempt(takeFromLimit(q, "wide", subject, { rule })));
@@ -92,10 +94,13 @@ async function contend(lab: Lab, clients: readonly ClientProcess[], subject: str
     lab.report.check("limit-contended", outcome.value.ok, `${subject} refused: ${JSON.stringify(outcome.value)}`);
   }
   const allowed = outcomes.filter((one) => one.kind === "unknown" || (one.kind === "done" && one.value.ok)).length;
-  const charged = lab.writes(`/quorate/limits/wide/${subject}`).length;
+  const granted = outcomes.filter((one) => one.kind === "done" && one.value.ok).length;
+  const state = await lab.attempt(limitState(clients[0]!.q, "wide", subject, { rule }));
+  if (state.kind !== "done") return;
+  const charged = rule.burst - state.value.remaining;
   lab.report.check(
     "limit-charged-once",
-    charged <= allowed,
+    granted <= charged && charged <= allowed,
     `by ${lab.now} ms, ${subject} was charged ${charged} times for ${allowed} actions`,
   );
 }
