@@ -100,10 +100,11 @@ export type { DeleteSemaphoreOptions } from "../core/recipes/deletion.ts";
 export type { EnqueueOptions } from "../core/recipes/queues/queue.ts";
 export type { RejectOptions } from "../core/recipes/queues/queue-flight.ts";
 export type { QueueChanges, QueueSettings } from "../core/recipes/queues/queue-settings.ts";
-export type { ListDeadOptions, ListMessagesOptions } from "./queues/queue-messages.ts";
+export type { FindMessagesOptions, ListDeadOptions, ListMessagesOptions } from "./queues/queue-messages.ts";
 export type { Drained } from "./queues/queue-drain.ts";
-export type { DelayedMessage, QueueState, RedriveOptions } from "../core/recipes/queues/queue-state.ts";
-export type { Gate } from "../core/recipes/queues/queue-gate.ts";
+export type { AbsentMessage, DelayedMessage, MessageStatus, MessageWait } from "../core/recipes/queues/queue-status.ts";
+export type { QueueState, RedriveOptions } from "../core/recipes/queues/queue-state.ts";
+export type { Gate, QueueHold } from "../core/recipes/queues/queue-gate.ts";
 export type {
   Instance,
   PickInstanceOptions,

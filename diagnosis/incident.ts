@@ -314,6 +314,7 @@ export function incidentLines(incident: Incident): readonly IncidentLine[] {
       found: `${stalledText(kind, consumer, behind)}${began(since)}`,
     })),
     ...more(still, "consumers stand still"),
+    ...heldQueueLines(incident),
     ...incompleteLines(incident),
     ...jobLines(incident),
     ...more(jobs, "jobs have stopped or keep failing"),
@@ -353,6 +354,15 @@ export const jobTitle = ({ kind, name }: IncidentJob): string => (name === null 
 /** Says how many jobs have a problem. */
 export const failingJobsText = (count: number): string =>
   count === 1 ? "1 job has stopped or keeps failing" : `${count.toLocaleString("en")} jobs have stopped or keep failing`;
+
+/** Queues whose condition is not met. That is intended, so they are no warnings. */
+export function heldQueueLines({ heldQueues }: Pick<Incident, "heldQueues">): readonly IncidentLine[] {
+  const lines = (heldQueues?.first ?? []).map(({ name, waitsFor, behind, since }) => {
+    const messages = `${behind.toLocaleString("en")} ${behind === 1 ? "message" : "messages"}`;
+    return { what: `queue ${name}`, found: `its condition holds ${messages}${began(since)}, and waits for ${waitsFor}` };
+  });
+  return [...lines, ...more(heldQueues, "queues wait for their condition")].map((line) => ({ ...line, state: "ok" }));
+}
 
 /** Describes a stalled consumer. */
 export function stalledText(kind: "queues" | "topics" | "config", consumer: string | undefined, behind = 0): string {

@@ -11,7 +11,7 @@ import { alwaysRetried } from "../wire/request-id.ts";
 import { refuseOptions, refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
 /** The fields that only some kinds of condition have. */
-const GATE_FIELDS = { manual: [], size: ["size"], has: ["item"], members: ["group", "size"] } as const;
+const GATE_FIELDS = { manual: [], size: ["size"], has: ["item"], members: ["group", "size"], key: ["key"] } as const;
 
 interface StateMessage extends QueueState {
   readonly oldestAgeMs: number | null;
@@ -75,7 +75,7 @@ export async function purgeDead(context: RecipeContext, name: string, options: C
 /**
  * Sets the condition of a queue. Names of earlier messages no longer count. If the queue has this condition already, nothing changes: remove
  * it first to start over.
- * @throws QuorateError `badField`
+ * @throws QuorateError `badField`; `permissionDenied` unless the caller may read the key or the group
  */
 export async function setGate(context: RecipeContext, name: string, gate: Gate): Promise<Gate> {
   refuseOptions("setGate", arguments[3]);
@@ -85,16 +85,9 @@ export async function setGate(context: RecipeContext, name: string, gate: Gate):
     "open",
     ...(GATE_FIELDS[gate.kind] ?? []),
   ]);
-  return runOperation("setGate", [context, name, gate], async (store) => {
-    const { kind, open, mode } = gate;
-    // The store rejects fields of other kinds, which a gate copied from another one can have.
-    const fields = {
-      ...((kind === "size" || kind === "members") && { size: gate.size }),
-      ...(kind === "members" && { group: gate.group }),
-      ...(kind === "has" && { item: gate.item }),
-    };
-    return store.call(callOf<Gate>("PUT", conditionPath(name), "kind", { kind, open, mode, ...fields }, alwaysRetried(context.host)));
-  });
+  return runOperation("setGate", [context, name, gate], (store) =>
+    store.call(callOf<Gate>("PUT", conditionPath(name), "kind", gate, alwaysRetried(context.host))),
+  );
 }
 
 /** Reads the condition of a queue; null if there is none. One that is met is opened first. */

@@ -1,7 +1,7 @@
 /** Lists queues, and lists, retries and deletes their messages without taking them. */
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import type { DelayedMessage, Peeked } from "../../core/recipes/queues/queue-state.ts";
+import type { AbsentMessage, DelayedMessage, MessageStatus, Peeked } from "../../core/recipes/queues/queue-status.ts";
 import { type BytesMessage, bytesOf } from "../wire/v1-messages.ts";
 import { callOf, pathWith, unless } from "../wire/calls.ts";
 import { serverOf } from "../operations/operation.ts";
@@ -19,6 +19,38 @@ export interface ListMessagesOptions extends CallOptions {
 export interface ListDeadOptions extends ListMessagesOptions {
   /** ID of the last message of the previous page. */
   after?: string | undefined;
+}
+
+/** Options of `Queue.messages`. */
+export interface FindMessagesOptions extends ListMessagesOptions {
+  /** Only messages in this state. `delayed` includes `retrying`. Default: those in flight, delayed, visible and dead, in this order. */
+  state?: MessageStatus["state"] | undefined;
+  /** Only the messages of this group. */
+  group?: string | undefined;
+  /** `cursor` of the last message of the previous page. */
+  after?: string | undefined;
+}
+
+/** Lists a page of messages. An empty one ends the list. */
+export async function listMessages(
+  context: RecipeContext,
+  name: string,
+  options: FindMessagesOptions = {},
+): Promise<(MessageStatus & { cursor: string })[]> {
+  refuseUnknown("queue.messages", options, ["state", "group", "limit", "after", "signal"]);
+  return list(context, name, "messages", { ...options, state: options.state ?? "all" });
+}
+
+/** Looks up a message by its ID. */
+export async function findMessage(
+  context: RecipeContext,
+  name: string,
+  id: string,
+  options?: CallOptions,
+): Promise<MessageStatus | AbsentMessage> {
+  refuseUnknown("queue.message", options, ["signal"]);
+  const call = callOf<{ state: string; body?: BytesMessage }>("GET", `${queuePath(name)}/messages/${segmentOf(id, "id")}`, "state");
+  return withBody(await serverOf(context, "listing messages").call(call, options?.signal));
 }
 
 /** Lists dead letters, in the order in which they were added to the queue. */
@@ -94,12 +126,15 @@ export async function purgeMessages(context: RecipeContext, name: string, option
 async function list<M extends Peeked>(
   context: RecipeContext,
   name: string,
-  state: string,
-  { limit = 100, after, signal }: ListDeadOptions = {},
+  path: string,
+  { limit = 100, after, state, group, signal }: Omit<FindMessagesOptions, "state"> & { state?: string } = {},
 ): Promise<M[]> {
-  const call = callOf<{ body: BytesMessage }[]>("GET", pathWith(`${queuePath(name)}/${state}`, { limit, after }), "map");
-  return (await serverOf(context, "listing messages").call(call, signal)).map((one) => ({ ...one, body: bytesOf(one.body) }) as M);
+  const call = callOf<{ body: BytesMessage }[]>("GET", pathWith(`${queuePath(name)}/${path}`, { limit, after, state, group }), "map");
+  return (await serverOf(context, "listing messages").call(call, signal)).map(withBody<M>);
 }
+
+const withBody = <M>(message: { body?: BytesMessage }): M =>
+  (message.body === undefined ? message : { ...message, body: bytesOf(message.body) }) as M;
 
 async function remove(context: RecipeContext, name: string, path: string, options?: CallOptions): Promise<void> {
   const call = callOf<void>("DELETE", `${queuePath(name)}/${path}`, undefined, undefined, alwaysRetried(context.host));

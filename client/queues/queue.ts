@@ -16,12 +16,15 @@ import { Delivery } from "./queue-delivery.ts";
 import { type Drained, drainMessages } from "./queue-drain.ts";
 import { enqueue, takeUntil } from "./queue-operations.ts";
 import {
+  type FindMessagesOptions,
   type ListDeadOptions,
   type ListMessagesOptions,
   countRetries,
   deleteDead,
+  findMessage,
   listDead,
   listDelayed,
+  listMessages,
   listRetries,
   purgeMessages,
   runRetries,
@@ -46,7 +49,8 @@ import type { EnqueueOptions } from "../../core/recipes/queues/queue.ts";
 import type { RejectOptions } from "../../core/recipes/queues/queue-flight.ts";
 import type { Gate } from "../../core/recipes/queues/queue-gate.ts";
 import { type QueueChanges, type QueueSettings, setQueue } from "../../core/recipes/queues/queue-settings.ts";
-import type { DelayedMessage, Peeked, QueueState } from "../../core/recipes/queues/queue-state.ts";
+import type { QueueState } from "../../core/recipes/queues/queue-state.ts";
+import type { AbsentMessage, DelayedMessage, MessageStatus, Peeked } from "../../core/recipes/queues/queue-status.ts";
 import { type Message, type TakeMessagesOptions, VISIBILITY_MS } from "../../core/recipes/queues/queue-take.ts";
 import type { Operation, TxnRequest } from "../../core/store/command.ts";
 import type { Guard, TxnMessageOptions, TxnQueue } from "../keys/txn.ts";
@@ -355,9 +359,23 @@ export class Queue<T, In = T> implements TxnQueue<In> {
     return setQueue(this.#context, this.#name, settings);
   }
 
-  /** Counts the messages in each state. */
+  /** Counts the messages in each state, and says whether a condition holds them back. */
   state(options?: ReadOptions): Promise<QueueState> {
     return queueState(this.#context, this.#name, options);
+  }
+
+  /** Lists a page of messages without taking them, with why each of them waits. An empty page ends the list. */
+  async messages(options?: FindMessagesOptions): Promise<(ListedMessage<T> & MessageStatus & { cursor: string })[]> {
+    return this.#decoded(await listMessages(this.#context, this.#name, options));
+  }
+
+  /**
+   * Looks up a message: its state, its last error, and why it waits.
+   * @param id the ID that `put` or a job's `enqueue` returned
+   */
+  async message(id: string, options?: CallOptions): Promise<(ListedMessage<T> & MessageStatus) | AbsentMessage> {
+    const found = await findMessage(this.#context, this.#name, id, options);
+    return "body" in found ? (await this.#decoded([found]))[0]! : found;
   }
 
   /** Dead letters: messages that are no longer delivered. */

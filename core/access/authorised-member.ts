@@ -75,7 +75,7 @@ export class AuthorisedMember extends ForwardingMember {
     const isStale = this.#caller.scope === undefined ? undefined : this.#checkOrCatchUp(user, () => this.#checkScope(body, isFromRecipe));
     if (isStale !== undefined) await isStale;
     if (user !== "" || !store.auth.enabled) checkRevocationList(store, this.#caller, body);
-    const authored = withAuthor(body, this.#caller, store.auth);
+    const authored = withAuthor(body, this.#caller, store.auth, isFromRecipe);
     const checkCredentials = credentialCheckOf(this.#caller);
     if (!store.auth.enabled)
       return this.#filtered(this.#checkSecrets(body), this.inner.propose(authored, { ...attributes, checkCredentials }));

@@ -3,6 +3,8 @@
  * may write the key could forge the author. So the server sets the author on every write, in every API. Only administrators may name another
  * user. All three record the scoped token, if there is one, so that revoking it stops them. Targets and subscriptions also record its
  * scope, because they read data for as long as they run. Its expiry stops nothing.
+ *
+ * The condition of a queue has no author, and is evaluated with the store's rights. So whoever writes it must be able to read what it watches.
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { utf8Encode } from "../bytes/utf8.ts";
@@ -10,7 +12,8 @@ import { errPermissionDenied } from "../errors.ts";
 import { segmentOf } from "../recipes/names.ts";
 import type { Author } from "../recipes/push/author.ts";
 import { isTargetKey } from "../recipes/push/target-keys.ts";
-import { PRIORITY_DEFAULT, queueKey, visiblePrefix } from "../recipes/queues/queue-keys.ts";
+import { gateIn, watchedBy } from "../recipes/queues/queue-gate.ts";
+import { PRIORITY_DEFAULT, isConditionKey, queueKey, visiblePrefix } from "../recipes/queues/queue-keys.ts";
 import { keysUnder } from "../recipes/requests.ts";
 import { objectIn } from "../recipes/stored.ts";
 import { type AuthView, ROOT } from "../store/auth/auth-store.ts";
@@ -36,21 +39,26 @@ export function authorOf({ user, scope, tokenId, derivation }: Caller, auth: Aut
 
 /**
  * Returns the command with the author in each schedule, target and subscription that it writes.
- * @throws QuorateError permissionDenied for writes whose value cannot be changed, such as those of v2
+ * @param isFromRecipe see `ProposalAttributes`. The recipe checks a new condition itself, and opens one for consumers
+ * @throws QuorateError permissionDenied for writes whose value cannot be changed, such as those of v2, and for a condition as above
  */
-export function withAuthor<B extends CommandBody>(body: B, caller: Caller, auth: AuthView): B {
+export function withAuthor<B extends CommandBody>(body: B, caller: Caller, auth: AuthView, isFromRecipe = false): B {
   if (!auth.enabled && caller.scope === undefined) return body;
   switch (body.kind) {
     case "put":
+      if (isConditionKey(body.key)) checkConditions(body, caller, auth);
       return hasAuthor(body.key) ? { ...body, value: signed(body, caller, auth) } : body;
     case "txn": {
-      if (!writesAuthored(body.success) && !writesAuthored(body.failure)) return body;
+      if (!writesChecked(body.success) && !writesChecked(body.failure)) return body;
+      if (!isFromRecipe) checkConditions(body, caller, auth);
       return { ...body, success: allSigned(body.success, caller, auth), failure: allSigned(body.failure, caller, auth) };
     }
     case "append":
+      checkConditions(body, caller, auth);
       checkUnsigned(appendedKey(body), caller, auth);
       return body;
     case "v2":
+      checkConditions(body, caller, auth);
       if (body.method !== "delete")
         touchCommand(
           body,
@@ -79,11 +87,26 @@ function checkUnsigned(key: string, caller: Caller, auth: AuthView): void {
   if (hasAuthor(key) && (caller.tokenId !== undefined || !mayNameAuthor(key, caller, auth))) throw errPermissionDenied();
 }
 
-function writesAuthored(operations: readonly Operation[]): boolean {
+function checkConditions(body: CommandBody, { user = "", scope }: Caller, auth: AuthView): void {
+  touchCommand(
+    body,
+    () => [],
+    (_, { key }, by) => {
+      if (by === undefined || !("value" in by) || !isConditionKey(by.op === "append" ? appendedKey(by) : key)) return;
+      const watched = watchedBy(gateIn(by.value));
+      if (watched !== undefined && !(auth.permits(user, "read", watched) && scope?.permits("read", watched) !== false))
+        throw errPermissionDenied();
+    },
+  );
+}
+
+const isChecked = (key: string): boolean => hasAuthor(key) || isConditionKey(key);
+
+function writesChecked(operations: readonly Operation[]): boolean {
   return operations.some((one) => {
-    if (one.op === "put") return hasAuthor(one.key);
-    if (one.op === "append") return hasAuthor(appendedKey(one));
-    return one.op === "txn" && (writesAuthored(one.success) || writesAuthored(one.failure));
+    if (one.op === "put") return isChecked(one.key);
+    if (one.op === "append") return isChecked(appendedKey(one));
+    return one.op === "txn" && (writesChecked(one.success) || writesChecked(one.failure));
   });
 }
 

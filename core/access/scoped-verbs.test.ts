@@ -19,7 +19,7 @@ import { PoolMember } from "../../client/registry/pool-member.ts";
 import { acknowledge, extendMessage, rejectMessage } from "../recipes/queues/queue-flight.ts";
 import { removeGate, setGate } from "../recipes/queues/queue-gate.ts";
 import { setQueue } from "../recipes/queues/queue-settings.ts";
-import { peekMessages, purgeDead, redriveDead } from "../recipes/queues/queue-state.ts";
+import { purgeDead, queueState, redriveDead } from "../recipes/queues/queue-state.ts";
 import { takeMessages } from "../recipes/queues/queue-take.ts";
 import { enqueue } from "../recipes/queues/queue.ts";
 import { enterRendezvous } from "../../client/locks/rendezvous.ts";
@@ -374,7 +374,7 @@ test("a command is refused if its entry is revoked between the check and the log
 
 test("a reader of a queue sees messages and a condition that is due, and changes neither", async () => {
   await fill(clientOf());
-  expect(await peekMessages(clientOf("queues:x:read"), "x")).toHaveLength(7);
+  expect(await queueState(clientOf("queues:x:read"), "x")).toMatchObject({ visible: 7 });
 });
 
 test("clients with different permissions may share a recipe's lease", async () => {

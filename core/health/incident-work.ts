@@ -8,8 +8,6 @@ import type { RecipeContext } from "../recipes/client-port.ts";
 import { type Kind, type WaitQueueState, waitQueuesOf, waitsIn } from "../recipes/locks/holders.ts";
 import { withPermit } from "../recipes/permits.ts";
 import { kindPrefix, nameOfSegment, prefixOf, segmentOf } from "../recipes/names.ts";
-import { gateIn } from "../recipes/queues/queue-gate.ts";
-import { conditionKey } from "../recipes/queues/queue-keys.ts";
 import { queueState } from "../recipes/queues/queue-state.ts";
 import { keysUnder, oneKey, readOf } from "../recipes/requests.ts";
 import { configRollout } from "../recipes/config/rollout.ts";
@@ -84,6 +82,17 @@ export interface StalledConsumer {
   readonly since?: number;
 }
 
+/** A queue whose condition is not met. */
+export interface HeldQueue {
+  readonly name: string;
+  /** See `QueueHold`. */
+  readonly waitsFor: string;
+  /** Number of visible messages. */
+  readonly behind: number;
+  /** When the oldest of them was added. */
+  readonly since?: number;
+}
+
 type Examined = StalledConsumer["kind"] | "services";
 
 export interface Work {
@@ -99,6 +108,8 @@ export interface Work {
   readonly failing: Listed<FailingInstance>;
   readonly held: Listed<LongHold>;
   readonly still: Listed<StalledConsumer>;
+  /** Absent if there are none. */
+  readonly heldQueues?: Listed<HeldQueue>;
 }
 
 /** Each scan holds all instances in memory, and an incident brings many requests. */
@@ -118,6 +129,7 @@ export function workOf(services: HealthServices, caller: Caller, signal?: AbortS
       failing: listed(failing),
       held: listed(held),
       still: listed(still),
+      ...(scan.heldQueues.length > 0 && { heldQueues: listed(scan.heldQueues.toSorted(bySince)) }),
       ...(incomplete.length > 0 && { incomplete }),
     };
   };
@@ -140,6 +152,8 @@ interface ReadableProblems {
 class Scan {
   /** The kinds of which a name may have been left out. */
   readonly incomplete = new Set<Examined>();
+  /** Found by `still`. */
+  readonly heldQueues: HeldQueue[] = [];
   readonly #services: HealthServices;
   readonly #caller: Caller;
   readonly #context: RecipeContext;
@@ -250,11 +264,10 @@ class Scan {
 
   /** A queue with deliverable messages that no consumer takes. */
   async #stalledQueue(name: string): Promise<readonly StalledConsumer[]> {
-    const { visible, inFlight, oldestAtMs } = await queueState(this.#context, name, LOCAL);
-    if (visible === 0 || inFlight > 0 || (oldestAtMs !== null && this.#nowMs - oldestAtMs < STALLED_MS)) return [];
-    const [condition] = (await this.#range(oneKey(conditionKey(name)))).kvs;
-    if (condition !== undefined && !gateIn(condition.value).open) return [];
-    return [{ kind: "queues", name, behind: visible, ...(oldestAtMs === null ? {} : { since: oldestAtMs }) }];
+    const { visible: behind, inFlight, oldestAtMs, held } = await queueState(this.#context, name, LOCAL);
+    const since = oldestAtMs === null ? {} : { since: oldestAtMs };
+    if (held !== undefined) this.heldQueues.push({ name, waitsFor: held.waitsFor, behind, ...since });
+    return held !== undefined || behind === 0 || inFlight > 0 || this.#isFresh(since) ? [] : [{ kind: "queues", name, behind, ...since }];
   }
 
   async #stalledReaders(name: string): Promise<readonly StalledConsumer[]> {

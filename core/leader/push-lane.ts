@@ -385,7 +385,7 @@ export class PushLane {
       (acknowledge, beside) =>
         new Promise<TakenMessages>((resolve, reject) => {
           const request = { max, bytesMax: BYTES_MAX.step, consumer: CONSUMER, acknowledge, resolve, reject };
-          const options = { visibilityMs: timeoutMs + VISIBILITY_MARGIN_MS, beside, watchesGroup: true, readsLocally: true };
+          const options = { visibilityMs: timeoutMs + VISIBILITY_MARGIN_MS, beside, watchesCondition: true, readsLocally: true };
           takeFor(context, this.#queue, [request], options).catch(reject);
         }),
     );

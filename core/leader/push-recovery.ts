@@ -69,7 +69,11 @@ export async function* findRetryKeys(services: LeaderServices, options: Search):
 }
 
 /** Returns undefined unless the key is that of a message that has been delivered, and is delayed or blocks its group until a retry. */
-export function retryAt(store: StoreView, queue: string, { key, modRevision }: KeyValue): RetryKey | undefined {
+export function retryAt(
+  store: Pick<StoreView, "range">,
+  queue: string,
+  { key, modRevision }: Pick<KeyValue, "key" | "modRevision">,
+): RetryKey | undefined {
   const item = itemIn(key);
   if (!item?.deliveries) return undefined;
   const rest = key.slice(key.indexOf("/", QUEUES_PREFIX.length) + 1);

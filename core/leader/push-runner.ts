@@ -4,7 +4,6 @@
  */
 import type { Bytes } from "../bytes/bytes.ts";
 import { verify } from "../invariant.ts";
-import { kindPrefix } from "../recipes/names.ts";
 import { QUEUES_PREFIX, SECRETS, queueOfSecrets, queueOfSegment, secretsKey, targetKey } from "../recipes/push/target-keys.ts";
 import { pendingRanges } from "../recipes/queues/queue-bound.ts";
 import { PART, STATE, parseTime } from "../recipes/queues/queue-keys.ts";
@@ -17,13 +16,12 @@ import type { RevisionRecord } from "../store/version-store-port.ts";
 import type { WatchEvent, Watcher } from "../store/watch/watcher.ts";
 import { hasKeys, scanKeys } from "../replica/read-keys.ts";
 import type { LeaderServices } from "./services.ts";
-import { AwaitedGroups, readAwaitedGroup } from "./awaited-groups.ts";
+import { AwaitedKeys } from "./awaited-keys.ts";
 import { contextAs } from "./runner-context.ts";
 import { Runner, earliest } from "./runner.ts";
 import { type LaneHost, PushLane } from "./push-lane.ts";
 import { PushStats } from "./push-stats.ts";
 
-const GROUPS_PREFIX = kindPrefix("groups");
 const EVENTS_BYTES_MAX = 256 * 1024;
 const PAGE_KEYS = 500;
 /** After a sleep, the history is read if it has at most this many revisions for each target. Otherwise reading the queues costs less. */
@@ -35,7 +33,9 @@ export class PushRunner extends Runner {
   readonly #laneHost: Omit<LaneHost, "onGone">;
   /** By the name of the queue. */
   readonly #lanes = new Map<string, PushLane>();
-  readonly #awaited = new AwaitedGroups();
+  readonly #awaited = new AwaitedKeys();
+  /** Whether the conditions were read before the lanes. A change of a condition or a target loads those. */
+  #knowsAwaited = false;
   /** Open while the runner is active. */
   #watcher: Watcher | undefined;
   #isReading = false;
@@ -73,7 +73,7 @@ export class PushRunner extends Runner {
 
   isConcernedBy(record: RevisionRecord): boolean {
     if (record.parts !== undefined) return this.hasAny;
-    if (this.#joinsAwaitedGroup(record)) return true;
+    if (this.#createsAwaitedKey(record)) return true;
     const { store } = this.#services.member;
     const queues = new Set<string>();
     for (const { key, version } of record.kvs) {
@@ -83,15 +83,18 @@ export class PushRunner extends Runner {
     return [...queues].some((queue) => hasKeys(store, oneKey(secretsKey(queue))));
   }
 
-  #joinsAwaitedGroup(record: RevisionRecord): boolean {
-    const joined = record.kvs.filter(({ key, version }) => version === 1 && key.startsWith(GROUPS_PREFIX));
-    if (joined.length === 0) return false;
-    const isJoined = (prefix: Bytes | undefined): boolean => prefix !== undefined && joined.some(({ key }) => key.startsWith(prefix));
-    if (this.#seen > 0) return this.#awaited.prefixes.some(isJoined);
+  #createsAwaitedKey(record: RevisionRecord): boolean {
+    const created = record.kvs.filter(({ version }) => version === 1);
+    if (created.length === 0) return false;
     // After a restart, it is not known which queues wait.
-    const { store } = this.#services.member;
-    const { kvs, more } = store.range(readOf(SECRETS, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
-    return more || kvs.flatMap(({ key }) => queueOfSecrets(key) ?? []).some((queue) => isJoined(readAwaitedGroup(store, queue)));
+    if (this.#seen === 0 && !this.#knowsAwaited) {
+      const { store } = this.#services.member;
+      const { kvs, more } = store.range(readOf(SECRETS, { limit: PAGE_KEYS, keysOnly: true, skipCount: true }));
+      if (more) return true;
+      for (const queue of kvs.flatMap(({ key }) => queueOfSecrets(key) ?? [])) this.#awaited.update(store, queue);
+      this.#knowsAwaited = true;
+    }
+    return this.#awaited.includesAny(created);
   }
 
   /** The queue has no visible, delayed or in-flight message, and has not been deleted, which leaves secrets to remove. */
@@ -113,11 +116,11 @@ export class PushRunner extends Runner {
     this.#read();
     if (this.#lanes.size === 0 && !this.isBusy) return this.#suspend();
     this.#followAuth();
-    this.#followGroups();
+    this.#followAwaited();
   }
 
   protected reset(): void {
-    this.#seen = 0;
+    [this.#seen, this.#knowsAwaited] = [0, false];
     this.#suspend();
   }
 
@@ -144,7 +147,7 @@ export class PushRunner extends Runner {
     if (needsLoad) this.track(this.#load());
     else for (const lane of this.#lanes.values()) lane.wakeIfDue();
     this.#followAuth();
-    this.#followGroups();
+    this.#followAwaited();
     this.#read();
   }
 
@@ -181,8 +184,8 @@ export class PushRunner extends Runner {
     lane.reload();
   }
 
-  #followGroups(): void {
-    for (const queue of this.#awaited.takeJoined(this.#services.member.store)) this.#lanes.get(queue)?.wake();
+  #followAwaited(): void {
+    for (const queue of this.#awaited.takeCreated(this.#services.member.store)) this.#lanes.get(queue)?.wake();
   }
 
   #followAuth(): void {

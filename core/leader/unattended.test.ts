@@ -216,9 +216,13 @@ describe("a subscription", () => {
   });
 });
 
-describe.each(["latch", "cycle"])("a target whose queue has a members condition in %s mode", (mode) => {
+describe.each([
+  { kind: "members", group: "crew", size: 1, mode: "latch" },
+  { kind: "members", group: "crew", size: 1, mode: "cycle" },
+  { kind: "key", key: "/quorate/groups/crew/one", mode: "cycle" },
+])("a target whose queue has a $kind condition in $mode mode", (condition) => {
   beforeEach(async () => {
-    await call("PUT", "/v1/queues/s/condition", { kind: "members", group: "crew", size: 1, mode });
+    await call("PUT", "/v1/queues/s/condition", condition);
     await call("PUT", "/v1/queues/s/target", { url: "https://app.test/" });
     await call("POST", "/v1/queues/s", {});
   });

@@ -62,8 +62,8 @@ export const KINDS: Readonly<Record<string, Kind>> = {
     at: "queues",
     verbs: {
       read: {},
-      put: { "/i/": ["append"], "/d/": ["append"], "/n/": SET, "/len": SET, "/condition": UPDATE },
-      take: { "/i/": MOVE, "/d/": MOVE, "/f/": MOVE, "/g/": KEEP, "/x/": UPDATE, "/condition": UPDATE },
+      put: { "/i/": ["append"], "/d/": ["append"], "/n/": [...SET, "recipeDelete"], "/len": SET, "/condition": UPDATE },
+      take: { "/i/": MOVE, "/d/": MOVE, "/f/": MOVE, "/g/": KEEP, "/x/": UPDATE, "/n/": ["recipeDelete"], "/condition": UPDATE },
       manage: ALL,
     },
   },

@@ -53,8 +53,8 @@ function dueTime({ delay = 0, atMs }: NewMessage, nowMs: number): number {
 }
 
 /**
- * Opens the condition of a queue if the new messages meet it. They are committed, so no error of the store may fail the request: the
- * producer may lack permission to evaluate the condition, for example. Every take checks it again.
+ * Opens the condition of a queue if the new messages meet it. They are committed, so no error of the store may fail the request. Every
+ * take checks it again.
  */
 export async function afterEnqueue(context: RecipeContext, queue: string): Promise<void> {
   try {

@@ -8,6 +8,7 @@
  *     x/<item>                                dead; a line of JSON, and the body
  *     g/<group>                               the group is blocked; the number of its message in `f/`, and ` <due>` during a backoff
  *     n/<name>                                the message that the condition waits for has been added
+ *     n/<name>/d/<due>/<priority>/            the same for a delayed message, whose number is the revision of this key
  *     cfg, condition                          the settings and the condition, as JSON
  *     len                                     empty; written with each addition to a queue that has a maximum length
  *
@@ -66,6 +67,7 @@ export function queueKey(name: string, rest: string): Bytes {
 
 export const settingsKey = (name: string): Bytes => queueKey(name, PART.settings);
 export const conditionKey = (name: string): Bytes => queueKey(name, PART.condition);
+export const isConditionKey = (key: string): boolean => key.endsWith(`/${PART.condition}`) && key.startsWith(`/quorate/${KIND}/`);
 export const groupKey = (name: string, group: string): Bytes => queueKey(name, PART.groups + segmentOf(group, "group"));
 
 /** The start of the keys of one priority, within the queue. */

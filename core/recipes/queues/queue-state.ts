@@ -1,39 +1,22 @@
-/** Inspects a queue, and delivers or deletes its dead messages. */
-import { type Bytes, successor } from "../../bytes/bytes.ts";
+/** Counts the messages of a queue, and delivers or deletes its dead messages. */
+import { successor } from "../../bytes/bytes.ts";
 import type { KeyRange, KeyValue, Operation, RangeRequest } from "../../store/command.ts";
 import type { AsOf, CallOptions, ReadOptions, RecipeContext } from "../client-port.ts";
-import { destinationOf, dueDelays, dueIn, dueTimeOf, endOfDueDelays, isDelay, moveEach, promoteAll } from "./queue-due.ts";
-import {
-  PART,
-  STATE,
-  type TimedState,
-  backoffEnd,
-  deadlineSegment,
-  dueSegment,
-  heldIn,
-  isItem,
-  itemIn,
-  prioritySegment,
-  queueKey,
-  visibleKey,
-  visiblePrefix,
-} from "./queue-keys.ts";
+import { dueDelays, dueIn, moveEach, promoteAll } from "./queue-due.ts";
+import { type QueueHold, holdOf } from "./queue-gate.ts";
+import { PART, STATE, backoffEnd, conditionKey, heldIn, itemIn, queueKey, visibleKey, visiblePrefix } from "./queue-keys.ts";
 import { segmentOf } from "../names.ts";
 import { type QueueSettings, settingsIn, settingsOp, targetOp } from "./queue-settings.ts";
-import { commit, isCompacted, readKeys, withRetries } from "../retry.ts";
+import { commit, isCompacted, withRetries } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../requests.ts";
-import { refuseUnknown } from "../unknown-options.ts";
-import { aheadMs, timeOfDeadline } from "../timestamps.ts";
 
 const REDRIVE_PAGE = 16;
-/** Pages grow to this size while their messages do not match. */
-const SCAN_PAGE = 256;
 /** Delayed messages are ordered by their due time. Of those that are due, this many are searched for the oldest. */
 const DUE_KEYS_MAX = 16;
 
 /** The number of messages in each state, and the settings of a queue. */
 export interface QueueState extends AsOf {
-  /** Messages that can be taken now. */
+  /** Messages that are due, including those that wait for their group or a condition. */
   visible: number;
   /** Messages whose delay has not ended. */
   delayed: number;
@@ -43,6 +26,8 @@ export interface QueueState extends AsOf {
   dead: number;
   /** When the oldest visible message was added, in ms since 1970; null if unknown. */
   oldestAtMs: number | null;
+  /** Only while a condition holds back all deliveries. */
+  held?: QueueHold;
   /** Settings of the queue. */
   settings: QueueSettings;
 }
@@ -55,7 +40,8 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const first = (range: KeyRange, limit: number): Operation => rangeOp(range, { limit, keysOnly: true, skipCount: true });
   const heads = [first(due, DUE_KEYS_MAX), ...Array.from({ length: 10 }, (_, priority) => first(numberedIn(name, priority), 1))];
   const groups = rangeOp(keysUnder(queueKey(name, PART.groups)));
-  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, targetOp(name), ...heads]);
+  const condition = rangeOp(oneKey(conditionKey(name)));
+  const request = txnOf([], [...counts, settingsOp(name), rangeOp(late, { keysOnly: true }), groups, targetOp(name), ...heads, condition]);
   const result = await commit(context, request, options);
   const [visible = 0, delayed = 0, inFlight = 0, dead = 0, dueByTime = 0] = result.responses.map((one) =>
     one.op === "range" ? one.count : 0,
@@ -69,12 +55,14 @@ export async function queueState(context: RecipeContext, name: string, options: 
   const addedAt = [...oldest, ...again].flatMap(({ putAt }) => putAt ?? []);
   const backoffs = foundAt(result, 7).flatMap((group) => backoffEnd(group) ?? []);
   const retrying = backoffs.filter((end) => queueKey(name, STATE.inFlight + end) >= late.end).length;
+  const held = await holdOf(context, name, foundAt(result, 9 + heads.length)[0], options);
   return {
     visible: visible + dueNow + again.length,
     delayed: delayed - dueNow + retrying,
     inFlight: inFlight - returning.length - retrying,
     dead: dead + returning.length - again.length,
     oldestAtMs: addedAt.length === 0 ? null : addedAt.reduce((a, b) => Math.min(a, b)),
+    ...(held && { held }),
     settings,
     revision: result.revision,
   };
@@ -83,182 +71,6 @@ export async function queueState(context: RecipeContext, name: string, options: 
 /** The visible messages of a priority, oldest first, without other keys such as a directory of v2. */
 function numberedIn(name: string, priority: number): KeyRange {
   return { key: queueKey(name, `${visiblePrefix(priority)}0`), end: queueKey(name, `${visiblePrefix(priority)}:`) };
-}
-
-export interface Peeked {
-  /** ID of the message. */
-  id: string;
-  /** Content of the message. */
-  body: Bytes;
-  /** Number of deliveries so far. */
-  deliveries: number;
-  /** Priority with which the message was added. */
-  priority: number;
-  /** For a dead letter: why it is no longer delivered. */
-  reason?: string | undefined;
-  /** For a pushed message that is dead or waits for a retry: its last error. Only for those who manage the queue. */
-  error?: string | undefined;
-}
-
-/** Options of a list of messages. */
-interface PageOptions extends ReadOptions {
-  /** Maximum number of messages. Default 10. */
-  limit?: number;
-  /** @internal The store of a member ends the list early at this size. */
-  bytesMax?: number;
-}
-
-/** Reads the next messages, or the dead ones, without taking them. A list of dead ones continues `after` an ID. */
-export async function peekMessages(
-  context: RecipeContext,
-  name: string,
-  given: PageOptions & { dead?: boolean; after?: string | undefined } = {},
-): Promise<Peeked[]> {
-  refuseUnknown("peekMessages", given, ["dead", "limit", "bytesMax", "after", "signal", "serializable", "minRevision"]);
-  const { dead = false, limit = 10, after, ...options } = given;
-  const statePrefix = queueKey(name, dead ? STATE.dead : STATE.visible);
-  // "$" sorts after the "!" or "#" that follows an ID, and before the "." in the next ID of its batch.
-  const start = dead && after !== undefined ? queueKey(name, `${STATE.dead}${segmentOf(after, "after")}$`) : statePrefix;
-  const ranges = [
-    { ...keysUnder(statePrefix), key: start },
-    dueIn(name, STATE.inFlight, context.host),
-    dueIn(name, STATE.delayed, context.host),
-  ];
-  const request = txnOf([], [settingsOp(name), ...ranges.map((range) => rangeOp(range, { limit, skipCount: true })), targetOp(name)]);
-  const result = await commit(context, request, options);
-  const settings = settingsIn(foundAt(result, 0)[0], foundAt(result, 4)[0]);
-  const ended = await dueDelays(context, name, ranges[2]!, { ...options, revision: result.revision, limit: limit || Infinity });
-  const due = [...foundAt(result, 2), ...foundAt(result, 3), ...ended].filter(isItem).map((kv) => destinationOf(name, kv, settings));
-  const there = result.responses[1];
-  // A member truncates a list of large values. Due messages must not be listed ahead of the omitted ones.
-  const last = there?.op === "range" && there.more && there.kvs.length < limit ? there.kvs.at(-1)?.key : undefined;
-  const all = [
-    ...foundAt(result, 1).filter(isItem),
-    ...due.filter(({ key }) => key.startsWith(statePrefix) && key >= start && key <= (last ?? key)),
-  ];
-  const next = all.toSorted((a, b) => (a.key < b.key ? -1 : 1)).slice(0, limit);
-  return next.map(({ key, value }) => {
-    const { id, deliveries } = itemIn(key)!;
-    if (!dead) return { id, deliveries, body: value, priority: Number(prioritySegment(key)) };
-    const { held, body } = heldIn(value);
-    return { id, deliveries, body, priority: held.priority, reason: held.reason };
-  });
-}
-
-/** A message that a consumer has taken and not acknowledged yet. */
-export interface InFlightMessage extends Omit<Peeked, "reason" | "error"> {
-  /** Name that the consumer has given itself. */
-  consumer?: string | undefined;
-  /** When it is delivered again, in ms since 1970. */
-  untilMs: number;
-}
-
-/** Reads the messages in flight, earliest deadline first. */
-export async function messagesInFlight(context: RecipeContext, name: string, given: PageOptions = {}): Promise<InFlightMessage[]> {
-  refuseUnknown("messagesInFlight", given, ["limit", "bytesMax", "signal", "serializable", "minRevision"]);
-  const { limit = 10, ...options } = given;
-  const taken = await notYetDue(context, name, STATE.inFlight, (kv) => !isBackoff(kv), { ...options, limit });
-  return taken.slice(0, limit || undefined).map(({ key, value }) => {
-    const { id, deliveries } = itemIn(key)!;
-    const { held, body } = heldIn(value);
-    return {
-      id,
-      deliveries,
-      body,
-      priority: held.priority,
-      consumer: held.consumer,
-      untilMs: timeOfDeadline(context.host, Number(deadlineSegment(key))),
-    };
-  });
-}
-
-/** A message that was added with a delay, or waits for a retry. */
-export interface DelayedMessage extends Omit<Peeked, "reason"> {
-  /** When it becomes visible, in ms since 1970. */
-  dueAtMs: number;
-}
-
-/** Reads the delayed messages, earliest first. */
-export async function delayedMessages(
-  context: RecipeContext,
-  name: string,
-  options: PageOptions & { limit: number },
-): Promise<DelayedMessage[]> {
-  const delayed = (await nextDelayed(context, name, options)).map(({ key, value }) => {
-    const { id, deliveries } = itemIn(key)!;
-    return {
-      id,
-      deliveries,
-      body: value,
-      priority: Number(prioritySegment(key)),
-      dueAtMs: dueTimeOf(context.host, key, Number(dueSegment(key))),
-    };
-  });
-  const retrying = (await nextBackoffs(context, name, options)).map(({ key, value }) => {
-    const { id, deliveries } = itemIn(key)!;
-    const { held, body } = heldIn(value);
-    return { id, deliveries, body, priority: held.priority, dueAtMs: timeOfDeadline(context.host, Number(deadlineSegment(key))) };
-  });
-  return [...delayed, ...retrying].toSorted((a, b) => a.dueAtMs - b.dueAtMs).slice(0, options.limit);
-}
-
-/** Reads at least the `limit` delayed messages that are due first. */
-async function nextDelayed(context: RecipeContext, name: string, options: PageOptions & { limit: number }): Promise<KeyValue[]> {
-  const end = endOfDueDelays(name, context.host);
-  const isAhead = aheadMs(context.host) > 0;
-  const first = await notYetDue(context, name, STATE.delayed, (kv) => !isAhead || kv.key >= end || !isDelay(kv), options);
-  if (!isAhead || first.length < options.limit || first.every(isDelay)) return first;
-  // A delay with a later key can end before a time of day.
-  const from = successor(first.at(-1)!.key);
-  return [...first, ...(await notYetDue(context, name, STATE.delayed, isDelay, { ...options, from: from > end ? from : end }))];
-}
-
-/** Reads the first messages that block their group until a retry. The keys of the groups name them, so no other in flight is read. */
-async function nextBackoffs(
-  context: RecipeContext,
-  name: string,
-  { limit, ...options }: PageOptions & { limit: number },
-): Promise<KeyValue[]> {
-  const { bytesMax = Infinity, ...unlimited } = options;
-  const groups = await readKeys(context, readOf(keysUnder(queueKey(name, PART.groups)), { skipCount: true }), unlimited);
-  const { end: now } = dueIn(name, STATE.inFlight, context.host);
-  const starts = groups.kvs.flatMap(({ value }) => {
-    const [id, due] = value.split(" ");
-    return due === undefined ? [] : [queueKey(name, `${STATE.inFlight}${due}/${id}`)];
-  });
-  const found: KeyValue[] = [];
-  let bytes = 0;
-  for (const key of starts.filter((start) => start >= now).sort()) {
-    // "$" sorts after the "!" or "#" that follows an ID. The first read has brought this member up to date.
-    const message = readOf({ key, end: `${key}$` as Bytes }, { limit: 1, skipCount: true });
-    const [kv] = (await readKeys(context, message, { ...unlimited, serializable: true, minRevision: groups.revision })).kvs;
-    if (kv === undefined || !isItem(kv) || !isBackoff(kv)) continue;
-    if ((bytes += kv.value.length) > bytesMax && found.length > 0) break;
-    if (found.push(kv) === limit) break;
-  }
-  return found;
-}
-
-const isBackoff = ({ value }: KeyValue): boolean => heldIn(value).held.backoff === true;
-
-/** Reads pages of a state that is ordered by time, until at least `limit` messages match. */
-async function notYetDue(
-  context: RecipeContext,
-  name: string,
-  statePrefix: TimedState,
-  matches: (kv: KeyValue) => boolean,
-  { limit, from, ...options }: ReadOptions & { limit: number; from?: Bytes },
-): Promise<KeyValue[]> {
-  const { end: now } = dueIn(name, statePrefix, context.host);
-  const found: KeyValue[] = [];
-  for (let [key, size] = [from ?? now, limit]; ; size = Math.max(size, Math.min(2 * size, SCAN_PAGE))) {
-    const page = readOf({ key, end: keysUnder(queueKey(name, statePrefix)).end }, { limit: size, skipCount: true });
-    const { kvs, more } = await readKeys(context, page, options);
-    found.push(...kvs.filter((kv) => isItem(kv) && matches(kv)));
-    // A short page has reached the member's limit of bytes.
-    if (!more || found.length >= limit || (kvs.length < size && found.length > 0)) return found;
-    key = successor(kvs.at(-1)!.key);
-  }
 }
 
 export interface RedriveOptions extends CallOptions {

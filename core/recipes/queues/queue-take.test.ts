@@ -177,14 +177,14 @@ describe("a closed queue", () => {
   const MEMBERS = { kind: "members", group: "g", size: 1 } as const;
 
   test.each([
-    { gate: MEMBERS, watchesGroup: false, delayMs: 1_000 },
-    { gate: MEMBERS, watchesGroup: true, delayMs: null },
-    { gate: { kind: "manual" }, watchesGroup: false, delayMs: null },
+    { gate: MEMBERS, watchesCondition: false, delayMs: 1_000 },
+    { gate: MEMBERS, watchesCondition: true, delayMs: null },
+    { gate: { kind: "manual" }, watchesCondition: false, delayMs: null },
   ] as const)(
-    "of the kind $gate.kind, with watchesGroup $watchesGroup, is due after $delayMs ms",
-    async ({ gate, watchesGroup, delayMs }) => {
+    "of the kind $gate.kind, with watchesCondition $watchesCondition, is due after $delayMs ms",
+    async ({ gate, watchesCondition, delayMs }) => {
       await lab.run(setGate(other, "q", { ...gate, open: false, mode: "latch" }));
-      expect((await take({}, { watchesGroup })).nextAtMs).toBe(delayMs && other.host.clockMs() + delayMs);
+      expect((await take({}, { watchesCondition })).nextAtMs).toBe(delayMs && other.host.clockMs() + delayMs);
     },
   );
 

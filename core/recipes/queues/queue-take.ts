@@ -8,7 +8,7 @@ import type { AsOf, CallOptions, RecipeContext } from "../client-port.ts";
 import { type Handover, claimTxn, claimedOf, claimsMax, flightKeyOf, messageOf } from "./queue-claim.ts";
 import { MOVED_BYTES_MAX, promote } from "./queue-due.ts";
 import { VISIBILITY_MS_MAX, acknowledgeAll, isOver, receiptIn } from "./queue-flight.ts";
-import { gateIn, isOpenNow } from "./queue-gate.ts";
+import { gateIn, isOpenNow, watchedBy } from "./queue-gate.ts";
 import { PART, STATE, parseTime, queueKey, timeDigits } from "./queue-keys.ts";
 import type { Receipt } from "./queue-outcome.ts";
 import { type Ready, type Seen, readBodies, scan } from "./queue-scan.ts";
@@ -31,8 +31,8 @@ const SCANS_MAX = 8;
 const LOST_MAX = 32;
 /** Maximum number of times that a take moves due messages. It repeats that while none of them can be claimed. */
 const PROMOTIONS_MAX = 64;
-/** Changes of a group's members do not show in the queue, so a queue that waits for them is checked again after this time. */
-const MEMBERS_CHECK_MS = 1_000;
+/** The key or group that a condition waits for is outside of the queue, so it is checked again after this time. */
+const CONDITION_CHECK_MS = 1_000;
 
 export interface TakeMessagesOptions extends CallOptions {
   /** Maximum number of messages, up to 100. Default 1. */
@@ -61,7 +61,7 @@ export function takeMessages(context: RecipeContext, name: string, options: Take
 
 /** What requests must have in common to be served together. */
 export type SharedTakeOptions = Pick<TakeMessagesOptions, "visibilityMs" | "pop" | "signal"> &
-  Pick<TakeOptions, "beside" | "watchesGroup" | "readsLocally" | "pauseOthers">;
+  Pick<TakeOptions, "beside" | "watchesCondition" | "readsLocally" | "pauseOthers">;
 
 /**
  * Serves requests in their order, and settles them. Together they may take up to 100 messages, and acknowledge as many.
@@ -71,10 +71,10 @@ export async function takeFor(
   context: RecipeContext,
   name: string,
   requests: readonly TakeRequest[],
-  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside, watchesGroup, readsLocally, pauseOthers }: SharedTakeOptions,
+  { visibilityMs = VISIBILITY_MS, pop = false, signal, beside, watchesCondition, readsLocally, pauseOthers }: SharedTakeOptions,
 ): Promise<void> {
   checkSpan(visibilityMs, VISIBILITY_MS_MAX, "visibility");
-  await new Take(context, name, requests, { visibilityMs, pop, signal, beside, watchesGroup, readsLocally, pauseOthers }).run();
+  await new Take(context, name, requests, { visibilityMs, pop, signal, beside, watchesCondition, readsLocally, pauseOthers }).run();
 }
 
 /**
@@ -92,8 +92,8 @@ interface TakeOptions extends CallOptions {
   readonly pop: boolean;
   /** Further operations of the write that acknowledges. */
   readonly beside?: readonly Operation[] | undefined;
-  /** Whether the caller notices new members of the group in a `members` condition, so that it needs no time to check again. */
-  readonly watchesGroup?: boolean | undefined;
+  /** Whether the caller notices new keys among those that a condition waits for, so that it needs no time to check again. */
+  readonly watchesCondition?: boolean | undefined;
   /**
    * Scans the member's local data, which saves a round trip. The claim compares the messages that it takes, but cannot notice those that
    * the scan has missed. So the caller must have made a linearizable read on this member since it began, and must watch the queue.
@@ -215,8 +215,8 @@ class Take {
 
   /** When to take again from a queue whose condition does not hold. */
   #nextAtMsWhileClosed({ nextAtMs }: Seen, condition: KeyValue): number | null {
-    const mustPoll = this.#options.watchesGroup !== true && gateIn(condition.value).kind === "members";
-    return mustPoll ? Math.min(nextAtMs ?? Infinity, this.#context.host.clockMs() + MEMBERS_CHECK_MS) : nextAtMs;
+    const mustPoll = this.#options.watchesCondition !== true && watchedBy(gateIn(condition.value)) !== undefined;
+    return mustPoll ? Math.min(nextAtMs ?? Infinity, this.#context.host.clockMs() + CONDITION_CHECK_MS) : nextAtMs;
   }
 
   /** @returns false if nothing was changed, because that is not possible with one transaction */

@@ -93,7 +93,7 @@ async function putSerialized(context: RecipeContext, name: string, putting: Putt
       if (recorded !== undefined) return recorded.revision;
       throw errQueueFull({ free: capacity.free, maxLength: capacity.maxLength, retryAfterMs: 1_000 });
     }
-    const named = itemName === undefined ? undefined : await naming(context, name, itemName, { signal });
+    const named = itemName === undefined ? undefined : await naming(context, name, itemName, puts[0]!, { signal });
     const request = txnOf(
       [...capacity.compare, ...(named?.compare ?? []), ...parts.compare],
       [hasNoCondition, ...puts, ...(named?.success ?? []), ...capacity.count, ...parts.record()],

@@ -4,10 +4,11 @@ import { type LabClient, RecipeLab } from "../../support/recipes/recipe-lab.ts";
 import { ascii } from "../../../core/bytes/bytes.ts";
 import type { RecipeContext } from "../../../core/recipes/client-port.ts";
 import { readGate, removeGate, setGate } from "../../../core/recipes/queues/queue-gate.ts";
+import { cancelDelayed } from "../../../core/recipes/queues/queue-cancel.ts";
 import { type EnqueueOptions, enqueue } from "../../../core/recipes/queues/queue.ts";
 import { acknowledge, acknowledgedBy, extendMessage, rejectMessage } from "../../../core/recipes/queues/queue-flight.ts";
 import { setQueue } from "../../../core/recipes/queues/queue-settings.ts";
-import { peekMessages, purgeDead, queueState, redriveDead } from "../../../core/recipes/queues/queue-state.ts";
+import { purgeDead, queueState, redriveDead } from "../../../core/recipes/queues/queue-state.ts";
 import { type TakeMessagesOptions, takeMessages, waitForMessages } from "../../../core/recipes/queues/queue-take.ts";
 import type { TxnRequest } from "../../../core/store/command.ts";
 import { appendOp, putOp, txnOf } from "../../../core/recipes/requests.ts";
@@ -181,7 +182,6 @@ describe("a message in flight", () => {
     expect(await counts()).toEqual([1, 1, 1, 0]);
     await lab.advance(1_000);
     expect(await counts()).toEqual([3, 0, 0, 0]);
-    expect((await lab.run(peekMessages(context, "q"))).map(({ body }) => body)).toEqual(["a", "b", "c"]);
     const receipt = message!.receipt!;
     const operations: (() => Promise<unknown>)[] = [
       () => acknowledge(context, "q", receipt),
@@ -208,8 +208,6 @@ describe("a message in flight", () => {
     await got({ visibilityMs: 1_000 });
     await lab.advance(1_000);
     expect(await counts()).toEqual([0, 0, 0, 1]);
-    expect(await lab.run(peekMessages(context, "q"))).toEqual([]);
-    expect(await lab.run(peekMessages(context, "q", { dead: true }))).toMatchObject([{ body: "a", reason: "maxDeliveries" }]);
     expect(await lab.run(redriveDead(context, "q"))).toBe(1);
     expect(await counts()).toEqual([1, 0, 0, 0]);
   });
@@ -237,9 +235,7 @@ describe("a message in flight", () => {
     expect(last!.deliveries).toBe(3);
     await lab.run(rejectMessage(context, "q", last!.receipt!));
     expect(await counts()).toEqual([0, 0, 0, 1]);
-    expect(await lab.run(peekMessages(context, "q", { dead: true }))).toMatchObject([
-      { body: "a", deliveries: 3, reason: "maxDeliveries" },
-    ]);
+    expect(lab.keys("/quorate/queues/q/x/")).toMatchObject([{ value: expect.stringContaining("maxDeliveries") }]);
     expect(await lab.run(redriveDead(context, "q"))).toBe(1);
     expect(await got()).toMatchObject([{ body: "a", deliveries: 1 }]);
   });
@@ -349,6 +345,28 @@ describe("a condition", () => {
     expect(await bodies()).toEqual(["c"]);
   });
 
+  test("of a delayed named message opens when that is due, unless it was cancelled, and only once", async () => {
+    await lab.run(setGate(context, "q", { kind: "has", item: "go", open: false, mode: "cycle" }));
+    await put("a");
+    const [cancelled] = await put("cancelled", { itemName: "go", delayMs: 1_000 });
+    await put("first", { itemName: "go", delayMs: 2_000 });
+    await put("second", { itemName: "go", delayMs: 3_000 });
+    await lab.run(cancelDelayed(context, "q", cancelled!));
+    for (const due of [[], ["a", "first"], ["second"], []]) {
+      expect(await bodies()).toEqual([]);
+      await lab.advance(1_000);
+      expect(await bodies({ max: 5, pop: true })).toEqual(due);
+    }
+    expect(lab.keys("/quorate/queues/q/n/")).toEqual([]);
+  });
+
+  test("of an unknown kind stays closed and unchanged", async () => {
+    await lab.txn(txnOf([], [putOp(ascii("/quorate/queues/q/condition"), ascii('{"kind":"later","size":1,"mode":"latch"}'))]));
+    await put("a");
+    const before = lab.keys("/quorate/queues/q/");
+    expect([await bodies(), lab.keys("/quorate/queues/q/")]).toEqual([[], before]);
+  });
+
   test("of members opens when a group has enough of them", async () => {
     await lab.run(setGate(context, "q", { kind: "members", group: "g", size: 1, open: false, mode: "latch" }));
     await put("a");
@@ -452,9 +470,12 @@ describe("when a response is lost", () => {
         await one.run(rejectMessage(client.context, "q", b!, { delayMs: 0 }));
         const later = await one.run(extendMessage(client.context, "q", c!, 90_000));
         await one.run(acknowledge(client.context, "q", later));
-        return (await one.run(peekMessages(client.context, "q"))).map(({ body, deliveries }) => [body, deliveries]);
+        return (await one.run(takeMessages(one.client().context, "q", { max: 3 }))).messages.map(({ body, deliveries }) => [
+          body,
+          deliveries,
+        ]);
       },
-      (left) => expect(left).toEqual([["b", 1]]),
+      (left) => expect(left).toEqual([["b", 2]]),
     );
   });
 

@@ -9,7 +9,7 @@ import type { RecipeContext, Store } from "../../../core/recipes/client-port.ts"
 import { createdAt, putOp, txnOf } from "../../../core/recipes/requests.ts";
 import { acknowledge } from "../../../core/recipes/queues/queue-flight.ts";
 import { setQueue } from "../../../core/recipes/queues/queue-settings.ts";
-import { peekMessages } from "../../../core/recipes/queues/queue-state.ts";
+import { queueState } from "../../../core/recipes/queues/queue-state.ts";
 import { takeMessages } from "../../../core/recipes/queues/queue-take.ts";
 import {
   type FireOptions,
@@ -42,7 +42,7 @@ const read = async (): Promise<ScheduleState> => (await lab.run(readSchedule(con
 /** One check of the leader. The first gives a new schedule its time. @returns when the next one is due */
 const fire = (options?: FireOptions): Promise<number | null> => lab.run(fireSchedules(context, nextTick, options));
 const passInterval = (): Promise<void> => lab.advance(INTERVAL_MS + 1);
-const queueLength = async (): Promise<number> => (await lab.run(peekMessages(context, "q", { limit: 500 }))).length;
+const queueLength = async (): Promise<number> => (await lab.run(queueState(context, "q"))).visible;
 
 describe("a scheduled message", () => {
   test("is sent once, at its time, however many members check", async () => {
@@ -86,7 +86,7 @@ describe("a scheduled message", () => {
           await one.advance(INTERVAL_MS);
         }
         await one.run(fireSchedules(one.client().context, nextTick));
-        return (await one.run(peekMessages(one.client().context, "q", { limit: 50 }))).length;
+        return (await one.run(queueState(one.client().context, "q"))).visible;
       },
       (count, expected) => expect(Math.abs(count - expected)).toBeLessThanOrEqual(1), // one check more or less moves the first message
     );

@@ -85,6 +85,37 @@ const KEY = ascii("/quorate/queues/q/target");
 const stored = () => JSON.parse(member.store.range(readOf(keysUnder(KEY))).kvs[0]!.value) as Record<string, unknown>;
 const tokenWith = async (...allow: string[]) => (await call("POST", "/v1/tokens", { allow, ttl: "1h" })).json;
 
+describe("the lookup of a pushed message", () => {
+  const lookUp = async (id: string) => (await call("GET", `/v1/queues/q/messages/${id}`)).json;
+  const reasons = async (id: string): Promise<string[]> => (await lookUp(id)).waits.map(({ reason }: { reason: string }) => reason);
+
+  test("has its last error, and then says that it has finished", async () => {
+    await declare();
+    respond = () => status(500);
+    const id = await enqueue("a");
+    await runDue();
+    const failure = { error: "HTTP 500", failedAtMs: expect.any(Number) };
+    expect(await lookUp(id)).toMatchObject({ state: "retrying", deliveries: 1, ...failure, waits: [{ reason: "retry" }] });
+    await call("POST", "/v1/queues/q/retries/run");
+    expect(await lookUp(id)).toMatchObject({ state: "visible", ...failure, waits: [{ reason: "consumer" }] });
+    respond = () => status(204);
+    await runDue();
+    expect(await lookUp(id)).toEqual({ id, state: "finished", finishedAtMs: expect.any(Number) });
+  });
+
+  test("names all that it waits for", async () => {
+    await declare({ concurrency: 1, rate: { limit: 1, per: "1h" } });
+    const [, id] = [await enqueue("a"), await enqueue("b")];
+    const sent = hangUntil(1);
+    void runDue();
+    await sent;
+    expect(await reasons(id)).toEqual(["rate", "concurrency"]);
+    await call("POST", `${TARGET}/pause`);
+    await call("PUT", "/v1/queues/q/condition", { kind: "manual" });
+    expect(await reasons(await enqueue("c", "?delay=1h"))).toEqual(["delay", "condition", "paused"]);
+  });
+});
+
 describe("a target", () => {
   test("gets signed messages, and 2xx acknowledges them", async () => {
     const { secret } = await declare();

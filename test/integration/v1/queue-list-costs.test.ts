@@ -83,6 +83,27 @@ test("later pages and counts of retries read only what has changed", () =>
     expect(await send(cluster, "GET", "queues/q/retries/count")).toEqual({ count: 999 });
   }));
 
+test("a lookup and the list of a group read the other messages at most once", () =>
+  run(async (cluster) => {
+    const add = async (query: string): Promise<string> => (await send<Listed>(cluster, "POST", `queues/q?${query}`, "m")).id;
+    for (let count = 0; count < MESSAGES; count += 50)
+      for (const query of ["group=other", "delay=1h"])
+        await send(cluster, "POST", `queues/q/batch?${query}`, { messages: Array<string>(50).fill("m") });
+    const [visible, delayed, cancelled] = [await add("group=a"), await add("group=a&delay=2h"), await add("group=a&delay=3h")];
+    const cheap = async <T = Listed[]>(path: string): Promise<T> => {
+      const { reply, keys } = await measure<T>(cluster, `queues/q/messages${path}`);
+      expect(keys).toBeLessThan(40);
+      return reply;
+    };
+    for (const id of [visible, delayed]) expect(await cheap(`/${id}`)).toMatchObject({ id });
+    expect(idsOf(await send(cluster, "GET", "queues/q/messages?state=all&group=a"))).toEqual([delayed, cancelled, visible]);
+    await send(cluster, "DELETE", `queues/q/delayed/${cancelled}`);
+    const [urgent, last] = [await add("group=a&priority=0"), await add("group=a")];
+    expect(idsOf(await cheap("?state=all&group=a"))).toEqual([delayed, urgent, visible, last]);
+    await cluster.lab.compact();
+    expect([await cheap(`/${delayed}`), await cheap(`/${cancelled}`)]).toMatchObject([{ state: "delayed" }, { state: "absent" }]);
+  }));
+
 describe("with details", () => {
   test("the lists of queues and of targets have the counts of each queue", () =>
     run(async (cluster) => {

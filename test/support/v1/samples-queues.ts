@@ -113,6 +113,7 @@ export const QUEUE_SAMPLES: readonly Sample[] = [
   { method: "DELETE", path: `${QUEUE}/dead`, status: 200, request: () => ({ path: `${queue}/dead` }) },
   { method: "GET", path: `${QUEUE}/delayed`, status: 200, request: () => ({ path: `${queue}/delayed` }) },
   { method: "GET", path: `${QUEUE}/retries`, status: 200, request: withRetry("retries") },
+  { method: "GET", path: `${QUEUE}/messages/{id}`, status: 200, request: withRetry("messages/{id}") },
   { method: "GET", path: `${QUEUE}/retries/count`, status: 200, request: withRetry("retries/count") },
   { method: "POST", path: `${QUEUE}/retries/run`, status: 200, request: withRetry("retries/run") },
   { method: "POST", path: `${QUEUE}/retries/{id}/run`, status: 204, request: withRetry("retries/{id}/run") },

@@ -9,6 +9,7 @@ import { QuorateError, errPermissionDenied, isReason } from "../../../errors.ts"
 import { sourceGrant } from "../../../leader/subscription-state.ts";
 import { type Source, rangeOfSource } from "../../../recipes/push/subscription.ts";
 import { targetKey } from "../../../recipes/push/target-keys.ts";
+import { type Gate, watchedBy } from "../../../recipes/queues/queue-gate.ts";
 import { scheduleKey } from "../../../recipes/queues/schedule.ts";
 import { keysUnder, oneKey, readOf } from "../../../recipes/requests.ts";
 import { objectIn } from "../../../recipes/stored.ts";
@@ -145,6 +146,7 @@ function routeRequirements({ method, path }: Operation, { params, query, body }:
   return [
     ...verbRequirements(kind, name, verb),
     ...(isDeclaration ? declarationRequirements(kind, name, body as Declaration) : []),
+    ...(route === "PUT queues/condition" ? conditionRequirements(body as Gate) : []),
     ...reads,
   ];
 }
@@ -165,6 +167,11 @@ function declarationRequirements(kind: string, name: string, body: Declaration):
   if (target?.service !== undefined) found.push(...verbRequirements("services", target.service, "read"));
   if (source !== undefined) found.push(["read", rangeOfSource(source), parseEntry(sourceGrant(source))]);
   return found;
+}
+
+function conditionRequirements(gate: Gate): Requirement[] {
+  const watched = watchedBy(gate);
+  return watched === undefined ? [] : [["read", watched]];
 }
 
 const lastVerbOf = (kind: string): string => Object.keys(KINDS[kind]!.verbs).at(-1)!;

@@ -1,5 +1,7 @@
 /** What the operations of v1 depend on. The runtime provides it once. */
 import type { HostWithRecordLimit } from "../../../recipes/queues/queue-records.ts";
+import type { HostWithKeyCount } from "../../../recipes/queues/queue-gate.ts";
+import { readOf } from "../../../recipes/requests.ts";
 import type { HostWithFinder } from "../../../recipes/queues/queue-scan.ts";
 import type { HostWithLeasePolicy, LeasePolicy } from "../../../recipes/session/shared-lease.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -66,7 +68,7 @@ function permitsOf({ member, scheduler, after }: V1Deps): Permits {
 export function v1Services(deps: V1Deps): V1Services {
   const { member, monotonicMs, randomBytes, after, scheduler } = deps;
   const { semaphore, leaderPermits } = permitsOf(deps);
-  const host: HostWithSemaphore & HostWithFinder & HostWithLeasePolicy & HostWithRecordLimit = {
+  const host: HostWithSemaphore & HostWithFinder & HostWithKeyCount & HostWithLeasePolicy & HostWithRecordLimit = {
     monotonicMs,
     clockMs: () => member.time(),
     aheadMs: () => member.aheadMs(),
@@ -90,6 +92,7 @@ export function v1Services(deps: V1Deps): V1Services {
     leaderPermits,
     leasePolicy: deps.leasePolicy,
     areRecordsFull: () => judgeRecords(member.store) === "full",
+    countKeys: (range) => member.store.range(readOf(range, { countOnly: true })).count,
     candidateFinder: new QueueIndexes(member, () => scheduler.pause()),
     inTurns: (entries, steps) => scheduleList(scheduler, deps.memoryLimits, entries, steps),
   };

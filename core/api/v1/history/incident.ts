@@ -92,7 +92,7 @@ const incident = operation("GET", "/v1/incident", () => ({
     "In a namespace, it covers that namespace and the members of the cluster.",
   query: z.object({
     brief: flagParam.describe(
-      "Judge only the cluster, and leave out `down`, `downCount`, `shortServices`, `unknownServices`, `failing`, `held`, `still`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps`, `revokedApps` and `space`.",
+      "Judge only the cluster, and leave out `down`, `downCount`, `shortServices`, `unknownServices`, `failing`, `held`, `still`, `heldQueues`, `incomplete`, `jobs`, `deadLetters`, `namespaceJobs`, `namespaceFailures`, `expiringApps`, `rotatedApps`, `revokedApps` and `space`.",
     ),
   }),
   replies: {
@@ -127,6 +127,16 @@ const incident = operation("GET", "/v1/incident", () => ({
         failing: listOf(failingOut).optional().describe("Instances of services whose health check fails."),
         held: listOf(heldOut).optional().describe("Locks that have been held for a minute or longer, contended ones first."),
         still: listOf(stillOut).optional().describe("Stalled consumers: pending work, but no progress for a minute."),
+        heldQueues: listOf(
+          z.object({
+            name: z.string(),
+            waitsFor: z.string().describe("What its condition waits for, in words."),
+            behind: z.int().describe("Number of messages that wait."),
+            since: sinceOut,
+          }),
+        )
+          .optional()
+          .describe("Queues whose condition is not met, if there are any."),
         incomplete: z
           .array(z.enum([...stillOut.shape.kind.options, "services"]))
           .optional()

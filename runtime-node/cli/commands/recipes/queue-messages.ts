@@ -1,11 +1,13 @@
 /** The commands of `quorate queue` that list queues, and list, retry and delete messages without taking them. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { queueState, redriveDead } from "../../../../client/queues/queue-admin.ts";
 import {
   countRetries,
   deleteDead,
+  findMessage,
   listDead,
   listDelayed,
+  listMessages,
   listRetries,
   purgeMessages,
   runRetries,
@@ -18,12 +20,13 @@ import { bytesMessage } from "../../../../client/wire/v1-messages.ts";
 import { utf8Decode } from "../../../../core/bytes/utf8.ts";
 import { isQuorateError } from "../../../../core/errors.ts";
 import type { RecipeContext } from "../../../../core/recipes/client-port.ts";
-import type { Peeked } from "../../../../core/recipes/queues/queue-state.ts";
+import type { QueueHold } from "../../../../core/recipes/queues/queue-gate.ts";
+import type { AbsentMessage, MessageStatus, MessageWait, Peeked } from "../../../../core/recipes/queues/queue-status.ts";
 import { type ClientCommand, newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { CommandError, EXIT, NotFoundError } from "../../../exit-codes.ts";
 import type { Shown } from "../../output/printer.ts";
 import { printError } from "../../../visible-text.ts";
-import { shownLine, shownRows } from "./target-output.ts";
+import { type Fact, shownFacts, shownLine, shownRows } from "./target-output.ts";
 
 /** Length of a body in a row. JSON output has all of it. */
 const PREVIEW_CHARS = 80;
@@ -42,7 +45,7 @@ interface RetryFlags {
 export function messageCommands(): Command[] {
   const group = newCommand("dead", "list, retry and delete dead letters");
   for (const part of [list(), retry(), remove()]) group.addCommand(part);
-  return [queues(), delayed(), retries(), retryNow(), group, purge()];
+  return [queues(), messages(), show(), delayed(), retries(), retryNow(), group, purge()];
 }
 
 const onQueue = (name: string, description: string): ClientCommand =>
@@ -58,8 +61,8 @@ function previewOf({ body }: Peeked): string {
   return text.length > PREVIEW_CHARS ? `${text.slice(0, PREVIEW_CHARS)}…` : text;
 }
 
-/** Says why no failed message was found. It is not an error, because an unknown queue cannot be told from an emptied one. */
-async function explainNone(client: RecipeContext, queue: string, searched: "retries" | "dead"): Promise<void> {
+/** Says why no message was found. It is not an error, because an unknown queue cannot be told from an emptied one. */
+async function explainNone(client: RecipeContext, queue: string, searched?: "retries" | "dead"): Promise<void> {
   try {
     const { visible, delayed: waiting, inFlight, dead } = await queueState(client, queue);
     if (searched === "retries" && dead > 0) printError('Note: the queue has dead letters. Use "queue dead list" or "queue dead retry".');
@@ -71,6 +74,73 @@ async function explainNone(client: RecipeContext, queue: string, searched: "retr
     // The command has succeeded, also if these requests fail.
     if (!isQuorateError(error)) throw error;
   }
+}
+
+const timeText = (ms: number | undefined): string | undefined => (ms === undefined ? undefined : new Date(ms).toISOString());
+const waitText = ({ text, untilMs }: MessageWait): string => (untilMs === undefined ? text : `${text}, at ${timeText(untilMs)}`);
+
+interface MessagesFlags extends ListFlags {
+  readonly state?: MessageStatus["state"];
+  readonly group?: string;
+}
+
+function messages(): Command {
+  const command = listing("messages", "list the messages of a queue, and why each of them waits")
+    .addOption(new Option("--state <STATE>", "only messages in this state").choices(["visible", "delayed", "retrying", "inFlight", "dead"]))
+    .option("--group <NAME>", "only the messages of this group")
+    .option("--after <CURSOR>", "continue after a page, with the cursor that it has printed");
+  return onCluster<MessagesFlags>(command, async ({ cluster, print }, [queue], { state, group, after, limit }) => {
+    const page = (more: { limit: number; after: string | undefined }) => listMessages(cluster.client(), queue!, { state, group, ...more });
+    const all = await page({ limit: wholeOf(limit, "--limit"), after });
+    const rows = all.map((one) => {
+      const failure = one.error ?? one.reason;
+      const why = [...one.waits.map((wait) => `waits for ${waitText(wait)}`), ...(failure === undefined ? [] : [`failed with ${failure}`])];
+      return [one.id, one.state, String(one.deliveries), one.group ?? "-", why.join("; ") || "-", previewOf(one)];
+    });
+    print.show(shownRows(["ID", "STATE", "DELIVERIES", "GROUP", "WHY", "BODY"], rows, all.map(toJson)));
+    const cursor = all.at(-1)?.cursor;
+    if (cursor === undefined) return after === undefined ? explainNone(cluster.client(), queue!) : undefined;
+    if ((await page({ limit: 1, after: cursor })).length > 0) printError(`Note: there are more. Continue with --after ${cursor}`);
+  });
+}
+
+const ABSENCES: Readonly<Record<Exclude<AbsentMessage["state"], "unknown">, string>> = {
+  finished: "finished: its target has accepted it",
+  gone: "gone: it has finished or was removed",
+  absent: "absent: it has finished or was removed, unless this queue never had it. The history that would tell is compacted",
+};
+
+function show(): Command {
+  const command = onQueue("show", "print the state of a message or a job's run, its last error, and why it waits");
+  command
+    .argument("<id>", "ID of the message, as put or enqueue returned it")
+    .withNotes("The exit code is 1 if the queue never had the message.");
+  return onCluster(command, async ({ cluster, print }, [queue, given]) => {
+    const found = await findMessage(cluster.client(), queue!, given!.trim());
+    // The JSON format would print a field called `id` as a number.
+    const { id: message, ...fields } = "body" in found ? { ...found, body: bytesMessage(found.body) } : found;
+    if (found.state === "unknown") throw new NotFoundError(`the message ${message} is unknown: ${queue} never had it`);
+    const facts: Fact[] =
+      "body" in found
+        ? [
+            ["state", found.state],
+            ...found.waits.map((wait): Fact => ["waits for", waitText(wait)]),
+            ["deliveries", String(found.deliveries)],
+            ["last error", found.error ?? found.reason],
+            ["failed at", timeText(found.failedAtMs)],
+            ["consumer", found.consumer],
+            ["times out at", timeText(found.until)],
+            ["added at", timeText(found.addedAtMs)],
+            ["group", found.group],
+            ["priority", String(found.priority)],
+            ["body", previewOf(found)],
+          ]
+        : [
+            ["state", ABSENCES[found.state]],
+            ["finished at", timeText(found.finishedAtMs)],
+          ];
+    print.show(shownFacts([["message", message], ...facts], { message, ...fields }));
+  });
 }
 
 function delayed(): Command {
@@ -94,17 +164,22 @@ function list(): Command {
 
 function queues(): Command {
   return onCluster(newCommand("list", "list the queues with their numbers of messages"), async ({ cluster, print }) => {
-    const all: Record<string, string | number>[] = [];
-    for await (const { name, visible, delayed, retrying, inFlight, dead } of countedQueues(cluster.client()))
-      all.push({ name, visible, delayed, retrying, inFlight, dead });
-    const heads = ["NAME", "VISIBLE", "DELAYED", "RETRYING", "IN FLIGHT", "DEAD"];
-    const rows = all.map((one) => Object.values(one).map(String));
-    const labelled = all.map(({ name, ...counts }) => [String(name), ...Object.entries(counts).map((entry) => entry.join("="))]);
+    const all: (QueueCounts & { readonly name: string })[] = [];
+    for await (const { name, visible, delayed, retrying, inFlight, dead, held } of countedQueues(cluster.client()))
+      all.push({ name, visible, delayed, retrying, inFlight, dead, ...(held && { held }) });
+    const hasHeld = all.some(({ held }) => held !== undefined);
+    const heads = ["NAME", "VISIBLE", "DELAYED", "RETRYING", "IN FLIGHT", "DEAD", ...(hasHeld ? ["CONDITION WAITS FOR"] : [])];
+    const rows = all.map(({ held, ...one }) => [...Object.values(one).map(String), ...(hasHeld ? [held?.waitsFor ?? ""] : [])]);
+    const labelled = all.map(({ name, held, ...counts }) => [
+      name,
+      ...Object.entries(counts).map((entry) => entry.join("=")),
+      ...(held === undefined ? [] : [`held: its condition waits for ${held.waitsFor}`]),
+    ]);
     print.show({ ...shownRows(heads, labelled, all), table: () => ({ heads, rows }) });
   });
 }
 
-type QueueCounts = Readonly<Record<"visible" | "delayed" | "retrying" | "inFlight" | "dead", number>>;
+type QueueCounts = Readonly<Record<"visible" | "delayed" | "retrying" | "inFlight" | "dead", number> & { held?: QueueHold }>;
 
 async function* countedQueues(client: RecipeContext): AsyncGenerator<QueueCounts & { readonly name: string }> {
   let after: string | undefined;

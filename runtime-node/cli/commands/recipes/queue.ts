@@ -1,5 +1,6 @@
 /** `quorate queue`: sends, receives, cancels and counts messages of a queue, or deletes it. */
 import type { Command } from "commander";
+import { queueState } from "../../../../client/queues/queue-admin.ts";
 import { takeMessages } from "../../../../client/queues/queue-operations.ts";
 import { cancelMessage } from "../../../../client/push/target.ts";
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../../core/bytes/bytes.ts";
@@ -8,7 +9,6 @@ import { isReason } from "../../../../core/errors.ts";
 import { deleteQueue } from "../../../../core/recipes/deletion.ts";
 import { enqueue } from "../../../../core/recipes/queues/queue.ts";
 import { acknowledge, rejectMessage, returnUndelivered } from "../../../../core/recipes/queues/queue-flight.ts";
-import { queueState } from "../../../../core/recipes/queues/queue-state.ts";
 import { type Message, waitForMessages } from "../../../../core/recipes/queues/queue-take.ts";
 import { printError } from "../../../visible-text.ts";
 import { durationOf, newCommand, onCluster, type Run, wholeOf } from "../../client-command.ts";
@@ -18,6 +18,8 @@ import { NotFoundError } from "../../../exit-codes.ts";
 import { forwardSignals, shutdownSignal } from "./hold-command.ts";
 import { untilStopped } from "../../run/program-end.ts";
 import { inBackground } from "../../run/guarded-program.ts";
+import { conditionCommand } from "./queue-condition.ts";
+import { shownFacts } from "./target-output.ts";
 import { messageCommands } from "./queue-messages.ts";
 import { readStandardInput } from "../../standard-input.ts";
 import { valueArgument } from "../../value-argument.ts";
@@ -29,10 +31,13 @@ export function command(): Command {
     "queue take mails --follow -- ./send.sh  # until ctrl-C",
     "queue cancel mails 00000000000000000042  # the ID that put printed",
     "queue state mails",
+    "queue show mails 00000000000000000042    # why it waits",
+    "queue messages mails --group customer-7",
+    "queue condition set mails --key index/built",
     "queue dead list mails",
     "queue delete mails",
   ]);
-  for (const part of [put(), take(), cancel(), state(), ...messageCommands(), remove()]) group.addCommand(part);
+  for (const part of [put(), take(), cancel(), state(), ...messageCommands(), conditionCommand(), remove()]) group.addCommand(part);
   return group;
 }
 
@@ -162,18 +167,22 @@ function cancel(): Command {
 
 function state(): Command {
   return onCluster(
-    newCommand("state", "print how many messages are visible, delayed, in flight and dead").argument("<queue>", "name of the queue"),
+    newCommand("state", "print how many messages are visible, delayed, in flight and dead, and what a condition waits for").argument(
+      "<queue>",
+      "name of the queue",
+    ),
     async ({ cluster, print }, [queue]) => {
-      const { visible, delayed, inFlight, dead, oldestAtMs, revision } = await queueState(cluster.client(), queue!);
+      const { visible, delayed, inFlight, dead, oldestAtMs, held, revision } = await queueState(cluster.client(), queue!);
       const counts = { visible, delayed, inFlight, dead };
+      const facts = Object.entries(counts).map(([name, count]) => [name, String(count)] as const);
+      const hold = held === undefined ? [] : [`its condition waits for ${held.waitsFor}`];
       print.show({
-        simple: () =>
-          `${Object.entries(counts)
-            .map(([name, count]) => `${name}: ${count}\n`)
-            .join("")}`,
-        json: () => ({ ...counts, oldestAt: oldestAtMs, revision }),
-        isEmpty: Object.values(counts).every((count) => count === 0),
-        table: () => ({ heads: ["VISIBLE", "DELAYED", "IN FLIGHT", "DEAD"], rows: [Object.values(counts).map(String)] }),
+        ...shownFacts([...facts, ["held", hold[0]]], { ...counts, oldestAt: oldestAtMs, held, revision }),
+        isEmpty: held === undefined && Object.values(counts).every((count) => count === 0),
+        table: () => ({
+          heads: ["VISIBLE", "DELAYED", "IN FLIGHT", "DEAD", ...hold.map(() => "HELD")],
+          rows: [[...Object.values(counts).map(String), ...hold]],
+        }),
       });
     },
   );

@@ -164,10 +164,16 @@ describe("a transaction that publishes", () => {
       const [a, b] = [q.topic("ä/1"), q.topic("b", user)];
       const hold = await q.lock("leader");
       const commit = () =>
-        hold.txn().enqueue(q.queue("jobs"), "").publish(a, "built").publish(b, { name: "Ada" }).commit({ idempotencyKey: "once" });
+        q
+          .txn()
+          .ifHeld(hold)
+          .enqueue(q.queue("jobs"), "")
+          .publish(a, "built")
+          .publish(b, { name: "Ada" })
+          .commit({ idempotencyKey: "once" });
       const { revision } = await commit();
       expect((await commit()).revision).toBe(revision);
-      const late = hold.txn().publish(a, "late");
+      const late = q.txn().ifHeld(hold).publish(a, "late");
       await hold.release();
       await expect(late.commit()).rejects.toMatchObject({ reason: "staleHolder" });
       expect([await published(q, "ä/1"), await published(q, "b")]).toEqual([[[revision, "built"]], [[revision, '{"name":"Ada"}']]]);

@@ -16,7 +16,12 @@ const open = z.boolean().default(false).describe("Treat the condition as met fro
 const gateIn = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("manual"), open, mode }),
   z.strictObject({ kind: z.literal("size"), size: z.int().min(1).describe("Opens when this number of messages is visible."), open, mode }),
-  z.strictObject({ kind: z.literal("has"), item: z.string().min(1).describe("Opens when a message with this name is added."), open, mode }),
+  z.strictObject({
+    kind: z.literal("has"),
+    item: z.string().min(1).describe("Opens when a message with this name is added, or becomes due if it has a delay."),
+    open,
+    mode,
+  }),
   z.strictObject({
     kind: z.literal("members"),
     group: nameParam,
@@ -24,8 +29,20 @@ const gateIn = z.discriminatedUnion("kind", [
     open,
     mode,
   }),
+  z.strictObject({ kind: z.literal("key"), key: z.string().min(1).describe("Opens when this key exists."), open, mode }),
 ]);
-const gateOut = z.looseObject({ kind: z.enum(["manual", "size", "has", "members"]), open: z.boolean(), mode: z.enum(["latch", "cycle"]) });
+const kind = z.enum(["manual", "size", "has", "members", "key"]);
+const gateOut = z.looseObject({ kind, open: z.boolean(), mode: z.enum(["latch", "cycle"]) });
+
+export const heldOut = z
+  .object({
+    kind,
+    have: z.int().describe("Number of messages, members or keys that are there."),
+    need: z.int().describe("Number at which the condition opens."),
+    waitsFor: z.string().describe("What the queue waits for, in words."),
+  })
+  .optional()
+  .describe("Only while a condition holds back all deliveries.");
 
 const readCondition = operation("GET", `${PATH}/condition`, () => ({
   group: GROUPS.queues,
@@ -42,7 +59,8 @@ const readCondition = operation("GET", `${PATH}/condition`, () => ({
 const setCondition = operation("PUT", `${PATH}/condition`, () => ({
   group: GROUPS.queues,
   summary: "Sets the condition of a queue. No messages are delivered until it is met.",
-  description: "If the queue has this condition already, nothing changes. Remove it first to start over.",
+  description:
+    "The caller needs the right to read the key or the group; consumers do not. If the queue has this condition already, nothing changes. Remove it first to start over.",
   params,
   body: gateIn,
   replies: { 200: { description: "The condition is set.", schema: gateOut } },

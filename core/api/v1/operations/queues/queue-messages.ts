@@ -1,5 +1,5 @@
 /**
- * Operations that list, retry and delete the messages of a queue. What a repeated request would do decides how each write recognises it:
+ * Operations that retry and delete the messages of a queue. What a repeated request would do decides how each write recognises it:
  *
  * - A deletion without a result is one transaction, which also records the request: `RECORDED_IN_TXN`.
  * - Releasing retries takes any number of transactions. It has the default, a recorded reply, because running it again loses nothing.
@@ -7,34 +7,21 @@
  */
 import * as z from "zod";
 import { cancelDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
-import { STATE, itemPrefix, queueKey } from "../../../../recipes/queues/queue-keys.ts";
-import {
-  type Peeked,
-  delayedMessages,
-  messagesInFlight,
-  peekMessages,
-  purgeDead,
-  redriveDead,
-} from "../../../../recipes/queues/queue-state.ts";
-import { keysUnder, readOf } from "../../../../recipes/requests.ts";
+import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { purgeDead, redriveDead } from "../../../../recipes/queues/queue-state.ts";
 import { afterWrite } from "../../../../recipes/retry.ts";
 import { errAbsent } from "../../../../errors.ts";
-import { writtenAt } from "../../../../replica/read-keys.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
 import type { MemberTxnOptions } from "../../../../local-store/member-store.ts";
 import { recordStart, stepOf } from "../../idempotency/start-revision.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
-import { PAGE_BYTES_MAX, nameParam } from "../../framework/fields.ts";
-import { countedJson } from "../../framework/lazy-lists.ts";
+import { nameParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { type Counted, purgeCounted, selectCounted } from "./counted-dead-letters.ts";
 import { reopeningRuns } from "./listed-runs.ts";
-import { bodyBytes } from "./queue-replies.ts";
-import { countRetries, listRetries, releaseRetries } from "./waiting-retries.ts";
-import { removeError, removeStaleErrors, withErrors } from "../../../../leader/message-errors.ts";
+import { countRetries, releaseRetries } from "./waiting-retries.ts";
+import { removeError, removeStaleErrors } from "../../../../leader/message-errors.ts";
 import { empty, json } from "../../framework/reply.ts";
-import { bytesOut } from "../../framework/wire.ts";
-import { bytesToJson } from "../../../../values/bytes-to-json.ts";
 import { PATH, params } from "./queue-path.ts";
 import { GROUPS } from "../operation-groups.ts";
 
@@ -52,118 +39,7 @@ const REDRIVE = { ...FIXED_AT_FIRST_DELIVERY, recordsReply: "always" } as const;
 
 const messageParams = () => z.object({ name: nameParam, id: z.string().min(1).describe("ID of the message.") });
 
-const peekedOut = z.object({ id: z.string(), body: bytesOut, deliveries: z.int(), priority: z.int(), reason: z.string().optional() });
-
-const peekedToJson = (one: Peeked): z.infer<typeof peekedOut> => ({ ...one, body: bytesToJson(one.body) });
-
-const limitQuery = z.object({
-  limit: z.coerce
-    .number()
-    .pipe(z.int().min(1).max(1_000))
-    .default(10)
-    .describe("Messages to return at most; fewer if they exceed 8 MiB. Default: 10."),
-});
-
-const pageOptions = ({ query: { limit }, signal }: Call<unknown, z.output<typeof limitQuery>>) => ({
-  limit,
-  signal,
-  bytesMax: PAGE_BYTES_MAX,
-});
-
-const pageQuery = limitQuery.extend({
-  after: z
-    .string()
-    .regex(/^\d{20}(\.\d+)?$/, "must be the ID of a message")
-    .optional()
-    .describe("ID of the last message of the previous page."),
-});
-
-const failedOut = peekedOut.extend({
-  error: z.string().optional().describe("Last error of a pushed message. Only for those who manage the queue."),
-});
-const deadOut = failedOut.extend({
-  failedAtMs: z
-    .int()
-    .optional()
-    .describe("When it became a dead letter, in milliseconds since 1970. Missing once that history is compacted."),
-});
-const delayedOut = failedOut
-  .omit({ reason: true })
-  .extend({ dueAtMs: z.int().describe("When it becomes visible, in milliseconds since 1970.") });
-
-function listWithErrors(call: Call<{ name: string }, { limit: number }>, read: () => Promise<Peeked[]>): Promise<ApiReply> {
-  const readAll = async (): Promise<readonly Peeked[]> => withErrors(call.services, call.member.store, call.params.name, await read());
-  return countedJson(call, readAll, peekedToJson, (one) => bodyBytes(one) + (one.error?.length ?? 0));
-}
-
-const peek = operation("GET", `${PATH}/messages`, () => ({
-  group: GROUPS.queues,
-  summary: "Returns the next messages without taking them.",
-  params,
-  query: limitQuery,
-  replies: { 200: { description: "Visible messages.", schema: z.array(peekedOut) } },
-  handle: (call) => countedJson(call, () => peekMessages(call.context, call.params.name, pageOptions(call)), peekedToJson, bodyBytes),
-}));
-
-const dead = operation("GET", `${PATH}/dead`, () => ({
-  group: GROUPS.queues,
-  summary: "Returns the dead letters.",
-  params,
-  query: pageQuery,
-  replies: { 200: { description: "Dead letters.", schema: z.array(deadOut) } },
-  handle: (call) => {
-    const read = () => peekMessages(call.context, call.params.name, { ...pageOptions(call), dead: true, after: call.query.after });
-    return listWithErrors(call, async () => (await read()).map((one) => ({ ...one, failedAtMs: failedAt(call, one.id) })));
-  },
-}));
-
-function failedAt({ services: { member }, params }: MessageCall, id: string): number | undefined {
-  const keys = keysUnder(queueKey(params.name, STATE.dead + itemPrefix(id)));
-  const [kv] = member.store.range(readOf(keys, { limit: 1, keysOnly: true, skipCount: true })).kvs;
-  return kv && writtenAt(member.store, kv.modRevision);
-}
-
-const flight = operation("GET", `${PATH}/flight`, () => ({
-  group: GROUPS.queues,
-  summary: "Returns the messages taken and not yet acknowledged.",
-  params,
-  query: limitQuery,
-  replies: {
-    200: {
-      description: "Messages in flight, earliest timeout first.",
-      schema: z.array(
-        peekedOut.omit({ reason: true }).extend({
-          consumer: z.string().optional().describe("Name of the consumer."),
-          until: z.int().describe("When it is delivered again if it is not acknowledged, in milliseconds since 1970."),
-        }),
-      ),
-    },
-  },
-  handle: (call) => {
-    const read = () => messagesInFlight(call.context, call.params.name, pageOptions(call));
-    return countedJson(call, read, ({ untilMs, ...one }) => ({ ...one, body: bytesToJson(one.body), until: untilMs }), bodyBytes);
-  },
-}));
-
-const delayed = operation("GET", `${PATH}/delayed`, () => ({
-  group: GROUPS.queues,
-  summary: "Returns the messages that are delayed or wait for a retry.",
-  params,
-  query: limitQuery,
-  replies: { 200: { description: "Delayed messages, earliest first.", schema: z.array(delayedOut) } },
-  handle: (call) => listWithErrors(call, () => delayedMessages(call.context, call.params.name, pageOptions(call))),
-}));
-
 const countOut = z.object({ count: z.int() });
-
-const retries = operation("GET", `${PATH}/retries`, () => ({
-  group: GROUPS.queues,
-  summary: "Returns the messages that have failed and wait for a retry.",
-  params,
-  query: pageQuery,
-  replies: { 200: { description: "The messages, in the order in which they were added.", schema: z.array(delayedOut) } },
-  handle: (call) => listWithErrors(call, () => listRetries(call, call.query.limit, call.query.after)),
-}));
 
 const retryCount = operation("GET", `${PATH}/retries/count`, () => ({
   group: GROUPS.queues,
@@ -307,19 +183,4 @@ const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
 }));
 
 /** Part of `queueOperations`. */
-export const messageOperations = [
-  peek,
-  flight,
-  delayed,
-  retries,
-  retryCount,
-  retryAll,
-  retryOne,
-  dead,
-  redriveAll,
-  redriveOne,
-  purge,
-  removeDead,
-  purgeAll,
-  cancel,
-] as const;
+export const messageOperations = [retryCount, retryAll, retryOne, redriveAll, redriveOne, purge, removeDead, purgeAll, cancel] as const;

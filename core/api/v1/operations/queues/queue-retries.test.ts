@@ -1,7 +1,6 @@
 /** Retries of messages, and repeated requests of consumers. */
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { Queue, text } from "../../../../../client/tiny.ts";
-import { messagesInFlight } from "../../../../recipes/queues/queue-state.ts";
 import { takeMessages } from "../../../../../client/queues/queue-operations.ts";
 import { startTestStore } from "../../../../../test/support/recipes/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../../../../testing/test-store.ts";
@@ -41,7 +40,7 @@ describe("a group", () => {
     await store.run(first.nack({ delay: `${delay}ms` }));
     expect(await takeAll()).toEqual(["other"]);
     expect(await store.run(queue().state())).toMatchObject({ visible: 1, delayed: 1, inFlight: 1 });
-    expect(await store.run(messagesInFlight(q, "q", { limit: 1 }))).toMatchObject([{ body: "other" }]);
+    expect(await store.run(queue().messages({ state: "inFlight", limit: 1 }))).toMatchObject([{ body: "other" }]);
     for (const action of ["ack", "extend"]) expect((await post(action, first.receipt)).status).toBe(409);
     expect(await store.run(queue().take({ wait: "20s" }))).toMatchObject([{ value: "created", deliveries: 2 }]);
   });

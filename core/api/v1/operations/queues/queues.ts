@@ -10,8 +10,9 @@ import { BYTES, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
 import { deliveryTimeField, valueField } from "../../framework/wire.ts";
 import { PATH, params } from "./queue-path.ts";
-import { conditionOperations } from "./queue-conditions.ts";
+import { conditionOperations, heldOut } from "./queue-conditions.ts";
 import { consumerOperations } from "./queue-consumers.ts";
+import { listOperations } from "./message-lists.ts";
 import { messageOperations } from "./queue-messages.ts";
 import { addsAtLeader } from "./leader-additions.ts";
 import { GROUPS } from "../operation-groups.ts";
@@ -77,12 +78,13 @@ const state = operation("GET", PATH, () => ({
     200: {
       description: "The current state.",
       schema: z.object({
-        visible: z.int().describe("Messages that can be taken now."),
+        visible: z.int().describe("Messages that are due, including those that wait for their group or a condition."),
         delayed: z.int().describe("Messages whose delay has not passed."),
         inFlight: z.int().describe("Messages that were taken and not yet acknowledged."),
         dead: z.int().describe("Messages that could not be processed."),
         oldestAgeMs: z.int().nullable().describe("Age of the oldest visible message; null if there is none, or if its age is unknown."),
         oldestAtMs: z.int().nullable().describe("When it was added, in milliseconds since 1970."),
+        held: heldOut,
         settings: settingsOut,
         revision: z.int(),
       }),
@@ -132,6 +134,7 @@ export const queueOperations = [
   ...consumerOperations,
   state,
   configure,
+  ...listOperations,
   ...messageOperations,
   ...conditionOperations,
 ] as const;

@@ -5,6 +5,8 @@
 import type { Bytes } from "../../../../bytes/bytes.ts";
 import { CacheBudget, TextCache } from "../../../../flow/text-cache.ts";
 import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { DELAY_MS_MAX } from "../../../../recipes/queues/queue-settings.ts";
+import { timestampMs } from "../../../../recipes/timestamps.ts";
 import { keysUnder } from "../../../../recipes/requests.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import { changesAfter } from "../../../../replica/recent-changes.ts";
@@ -29,6 +31,12 @@ interface Known {
 const newCache = (): TextCache<Known> => new TextCache(BUDGET);
 const versionOf = (store: StoreView, queue: string): number =>
   store.prefixVersions.of([queueKey(queue, STATE.delayed), queueKey(queue, STATE.inFlight)]);
+
+/** Selects the retries of a queue that are not due yet. */
+export function retriesFromNow({ host }: V1Services, queue: string): Omit<Search, "matches"> {
+  const fromMs = timestampMs(host) + 1;
+  return { queue, fromMs, toMs: fromMs + DELAY_MS_MAX };
+}
 
 /** Calls `visit` once for each message that waits for a retry, in no particular order. It checks no permission. */
 export async function forEachRetry(services: V1Services, search: Omit<Search, "matches">, visit: (retry: RetryKey) => void): Promise<void> {
