@@ -1,5 +1,4 @@
 /** Whose logins a store accepts. */
-import { APP_OWNER_ROLE } from "../../../core/access/app-namespace.ts";
 import { isQuorateError } from "../../../core/errors.ts";
 import { NAMESPACE } from "../../base.ts";
 import { Command, addressed } from "../commands.tsx";
@@ -8,8 +7,8 @@ import { StoreLink } from "../namespaces/store-link.tsx";
 import { shellWord } from "../../../core/shell-word.ts";
 import { storeUrl } from "../../api.ts";
 
-/** The role that marks an app has no permissions to edit, and the app depends on it. */
-export const isOwnerRole = (role: string): boolean => role === APP_OWNER_ROLE;
+/** `APP_OWNER_ROLE` of core/access/app-namespace.ts. It has no permissions to edit, and the app depends on it. */
+export const isOwnerRole = (role: string): boolean => role === "quorate-app-owner";
 
 /** Whether an app refuses passwords for its users. On Workers, it does not. @throws QuorateError */
 export async function ignoresPasswords(signal: AbortSignal): Promise<boolean> {

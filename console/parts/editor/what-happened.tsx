@@ -2,7 +2,7 @@
 import type { ReplyOf } from "../../../core/api/v1/reply-types.ts";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import { send } from "../../api.ts";
-import { queryOf } from "../history/past.ts";
+import { percentOf } from "../../key-value.ts";
 import { Name } from "../name.tsx";
 import { usePoll } from "../poll.ts";
 
@@ -17,7 +17,7 @@ interface WhatHappenedProps {
 }
 
 export function WhatHappened({ name, what, revision, hadLease = false }: WhatHappenedProps) {
-  const path = `/v1/history?${queryOf({ key: name })}&limit=1`;
+  const path = `/v1/history?key=${percentOf(name)}&limit=1`;
   const { value } = usePoll((signal) => send<ReplyOf<"GET /v1/history">>({ method: "GET", path }, signal), Infinity, revision);
   const by = value?.changes[0]?.by;
   const who = by?.user ?? by?.address;

@@ -1,10 +1,8 @@
 /** Finds the queues of jobs: by the name of a job, and those that are left of removed jobs. */
 import { send } from "../../api.ts";
-import { listJobTargets } from "./jobs.ts";
+import { DEFAULT_PREFIX, listJobTargets } from "./jobs.ts";
 import { namesAt } from "./names-of.ts";
 import { type QueueState, getQueue, unlessUnknown } from "./queue-states.ts";
-
-const DEFAULT_PREFIX = "jobs.";
 
 /** @param name of a job as the list shows it, or of its queue @throws QuorateError */
 export async function queueOfJob(name: string, signal: AbortSignal): Promise<string> {

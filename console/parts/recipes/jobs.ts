@@ -6,7 +6,7 @@ import { send } from "../../api.ts";
 import type { Schedule } from "./schedule-table.tsx";
 
 /** Prefix of the queues of a set of jobs without a name. */
-const DEFAULT_PREFIX = "jobs.";
+export const DEFAULT_PREFIX = "jobs.";
 
 /** What starts a job, besides `enqueue`. */
 export interface JobTrigger {

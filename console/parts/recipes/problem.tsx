@@ -1,7 +1,9 @@
 /** The problem of a job or a schedule, in its row. */
-import { RESUME_COMMAND } from "../../../core/leader/restore-keys.ts";
 import { Command, addressed } from "../commands.tsx";
 import { Excerpt } from "../excerpt.tsx";
+
+/** As in core/leader/restore-keys.ts. */
+const RESUME_COMMAND = "quorate jobs resume";
 
 /** Whether a problem is only that all jobs of the store are paused. */
 export const isStorePause = (problem: string | null): boolean => problem?.endsWith(RESUME_COMMAND) === true;

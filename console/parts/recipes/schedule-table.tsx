@@ -1,6 +1,6 @@
 /** Schedules with their next and last runs, and the buttons to pause, resume and run them. */
 import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { timeOfRun } from "../../../core/recipes/queues/schedule-runs.ts";
+import { timeOfRun } from "../../../core/recipes/queues/time-of-run.ts";
 import { send } from "../../api.ts";
 import { nameSegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";

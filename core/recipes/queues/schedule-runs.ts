@@ -4,6 +4,7 @@ import { foundAt, keysUnder, oneKey, rangeOp, txnOf } from "../requests.ts";
 import { commit } from "../retry.ts";
 import { PRIORITY_DEFAULT, groupKey, itemPrefix, queueKey, visiblePrefix } from "./queue-keys.ts";
 import { idsAt } from "./queue.ts";
+import { timeOfRun } from "./time-of-run.ts";
 
 const RUNS_MAX = 10;
 /** Maximum number of messages that one transaction adds. */
@@ -45,11 +46,6 @@ export function parseRuns(
 export function trimRuns(runs: readonly StoredRun[]): StoredRun[] {
   const sent = runs.findIndex(({ id, pending }) => id !== undefined || pending !== undefined);
   return sent < RUNS_MAX ? runs.slice(0, RUNS_MAX) : [...runs.slice(0, RUNS_MAX - 1), runs[sent]!];
-}
-
-/** When a run was sent. For one that was left out, when it was due, and not when that was noted. */
-export function timeOfRun({ id, at, scheduledAt }: Pick<StoredRun, "at" | "scheduledAt"> & { readonly id?: string | null }): number {
-  return typeof id === "string" ? at : scheduledAt;
 }
 
 /** Adds a `missed` entry if a time that is about to be discarded has passed. It also stands for the later times until now. */

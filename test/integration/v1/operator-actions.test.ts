@@ -96,7 +96,12 @@ test("an undo can keep the keys that were created since, and be limited to some 
     const { keys } = await send<ReplyOf<"POST /v1/undo">>(cluster, "POST", "undo", body);
     expect(keys.map(({ action }) => action)).toEqual(["write", "keepNewer", "keepNewer"]);
     const client = cluster.client();
-    expect(await Promise.all(["a", "b", "c", "new"].map((key) => client.kv.get(`store/${key}`)))).toEqual(["1", "2", null, "2"]);
+    expect(await Promise.all(["a", "b", "c", "new"].map(async (key) => (await client.kv.get(`store/${key}`))?.value))).toEqual([
+      "1",
+      "2",
+      undefined,
+      "2",
+    ]);
   }));
 
 test("a configuration with a value named __proto__ is rolled back", () =>

@@ -138,7 +138,7 @@ test.skipIf(chromiumProgram === undefined)(
 
     // The last run of a schedule is the same on both pages.
     await app.q.schedules.run("jobs.nightly");
-    await untilTrue(async () => (await app.q.schedules.get("jobs.nightly"))?.runs[0]?.outcome === "failed", {
+    await untilTrue(async () => (await app.q.schedules.status("jobs.nightly"))?.runs[0]?.outcome === "failed", {
       what: () => "the run fails",
     });
     const lastRunOn = async (place: string, within: Locator): Promise<string | null> => {

@@ -139,12 +139,11 @@ describe.skipIf(chromiumProgram === undefined)("the console (skipped without chr
     expect(await visible()).not.toMatch(/secret|stored value|a draft/);
   });
 
-  test("all pages are preloaded, also from an address without a final slash", async () => {
+  test("the links that preload the pages stay valid when an address without a final slash changes", async () => {
     await page.goto(`${shop}/console`);
-    await signIn(page, "root", "pw");
-    await page.waitForURL(/\/console\/./);
-    await page.locator("link[rel=quorate-part]").first().waitFor({ state: "detached" });
-    const urls = await page.locator("link[rel=modulepreload]").evaluateAll((links) => links.map((link) => (link as HTMLLinkElement).href));
+    await follow(page, "Keys");
+    const urls = await page.locator("link[href*=part-]").evaluateAll((links) => links.map((link) => (link as HTMLLinkElement).href));
+    expect(urls.length).toBeGreaterThan(0);
     expect(urls.filter((url) => !url.startsWith(`${shop}/console/assets/`))).toEqual([]);
   });
 

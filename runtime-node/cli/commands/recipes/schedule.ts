@@ -1,5 +1,5 @@
 /** `quorate schedule`: declares, shows, runs, pauses and deletes schedules. */
-import { timeOfRun } from "../../../../core/recipes/queues/schedule-runs.ts";
+import { timeOfRun } from "../../../../core/recipes/queues/time-of-run.ts";
 import { type Command, Option } from "commander";
 import {
   type ScheduleStatus,
