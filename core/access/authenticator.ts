@@ -25,20 +25,20 @@ import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 import type { KeyRange } from "../store/command.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
 import { isSessionToken } from "../tokens/session-mark.ts";
+import { type Eventually, andThen } from "../flow/eventually.ts";
 import type { QueueMeters } from "../flow/queue-meter.ts";
 import { Semaphore } from "../flow/semaphore.ts";
 import { type Audit, AuditedMember } from "./audited-member.ts";
 import { AuthoredMember } from "./authored-member.ts";
 import { AuthorisedMember, checkRead } from "./authorised-member.ts";
-import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller.ts";
+import { type Caller, type ResolvedCaller, authorName, formatPermissionsKey } from "./caller.ts";
 import { CONCURRENT_PASSWORD_CHECKS, limitPasswordCheck } from "./password-checks.ts";
 import type { PlatformIdentities, PlatformIdentity } from "./platform-identities.ts";
 import { RevocationMonitor } from "./revocation-monitor.ts";
-import { ScopedTokenReader, bareTokenIn, scopedTokenIn } from "./scoped-tokens.ts";
+import { ScopedTokenReader, type VerifiedToken, bareTokenIn, isValidFor, scopedTokenIn } from "./scoped-tokens.ts";
 import { type Session, sessionVerifier } from "./session-tokens.ts";
 import { SignedTokenReader, type SignedToken, type SignedTokens } from "./signed-tokens.ts";
 import { SimpleTokens, isSimpleToken } from "./simple-tokens.ts";
-import { readOwnerName } from "./token-owners.ts";
 import type { Requester } from "./requester.ts";
 import { type ForwardedCaller, ForwardedCallers } from "./forwarded-caller.ts";
 
@@ -269,17 +269,25 @@ export class Authenticator {
    * streaming or opening watches when authentication gets enabled, so its member checks permissions from then on.
    * @throws QuorateError as `prepare` and `basicCaller`
    */
-  async resolveCaller(request: Credentials): Promise<ResolvedCaller> {
-    await this.prepare(request);
-    return this.resolvePrepared(request);
+  resolveCaller(request: Credentials): Eventually<ResolvedCaller> {
+    const known = this.cachedToken(request);
+    if (known === undefined || !isValidFor(known, request)) return andThen(this.prepare(request), () => this.resolvePrepared(request));
+    const { caller, member } = known;
+    return { caller, member: this.signedBy(caller, request, member), permissionsKey: caller.permissionsKey };
   }
 
-  protected async resolvePrepared(request: Credentials): Promise<ResolvedCaller> {
-    const { member } = this.#options;
-    let caller = ANONYMOUS;
-    if (!hasPassword(request) || this.#isLocked) caller = this.callerOf(request);
-    else if (member.store.auth.enabled) caller = await this.basicCaller(request);
-    return this.#withMember({ caller, permissionsKey: caller.permissionsKey ?? formatPermissionsKey(caller) }, request);
+  /** The scoped token of a request, if this store accepts such tokens now and has verified it before. */
+  protected cachedToken(request: Credentials): VerifiedToken | undefined {
+    const token = bareTokenIn(request);
+    return token === undefined || this.#isLocked ? undefined : this.#scoped.cached(token);
+  }
+
+  protected resolvePrepared(request: Credentials): Eventually<ResolvedCaller> {
+    const usesPassword = hasPassword(request) && !this.#isLocked;
+    const found = !usesPassword ? this.callerOf(request) : this.isEnabled ? this.basicCaller(request) : ANONYMOUS;
+    return andThen(found, (caller) =>
+      this.#withMember({ caller, permissionsKey: caller.permissionsKey ?? formatPermissionsKey(caller) }, request),
+    );
   }
 
   #withMember({ caller, author = caller, permissionsKey }: ForwardedCaller, request: Credentials): ResolvedCaller {
@@ -411,16 +419,13 @@ export class Authenticator {
   /** Wraps a member so that changes are attributed to the caller, in the store and in the audit log. */
   protected signedBy(caller: Caller, request: Credentials, member: Member): Member {
     const { audit } = this.#options;
-    const { tokenId, identity } = caller;
-    const needsOwner = tokenId !== undefined && (audit !== undefined || caller.user === ROOT);
-    const tokenOwner = needsOwner ? readOwnerName(this.#options.member.store, tokenId) : undefined;
-    // Every administrator can act as root, so that name would identify nobody.
-    const user = caller.user === ROOT ? (tokenOwner ?? ROOT) : caller.user;
-    const authored = new AuthoredMember(member, request, user === caller.user ? caller : { ...caller, user });
+    const authored = new AuthoredMember(member, request, caller);
     if (audit === undefined) return authored;
+    const { tokenId, identity } = caller;
+    const tokenOwner = caller.tokenOwner?.();
     const token = tokenId === undefined ? {} : { scoped: true as const, tokenId, ...(tokenOwner !== undefined && { tokenOwner }) };
     const means = identity === undefined ? token : { identity: identity.subject };
-    const client = { ...request.source, user, ...means };
+    const client = { ...request.source, user: authorName(caller), ...means };
     return new AuditedMember(authored, audit, client, this.#options.member.store);
   }
 

@@ -4,7 +4,7 @@ import type { Member, ProposalAttributes } from "../replica/member.ts";
 import { formatAuthor } from "../store/author.ts";
 import type { Applied, CommandBody, ResultOf } from "../store/command.ts";
 import type { Credentials } from "./credentials.ts";
-import type { Caller } from "./caller.ts";
+import { type Caller, authorName } from "./caller.ts";
 import { ForwardingMember } from "../replica/forwarding.ts";
 
 /** The same member and permissions without an author. */
@@ -26,7 +26,7 @@ export class AuthoredMember extends ForwardingMember {
 
   override propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     const author = attributes?.isShared === true ? authorOf({}, this.#caller) : (this.#author ??= authorOf(this.#request, this.#caller));
-    return super.propose(body, author === EMPTY ? attributes : { ...attributes, author });
+    return this.inner.propose(body, author === EMPTY ? attributes : { ...attributes, author });
   }
 }
 
@@ -34,9 +34,10 @@ export class AuthoredMember extends ForwardingMember {
 const lastAuthors = new Map<string, { readonly user: string | null; readonly token: string; readonly author: Bytes }>();
 const LAST_AUTHORS_MAX = 1_000;
 
-function authorOf({ source }: Pick<Credentials, "source">, { user, tokenId, identity }: Caller): Bytes {
+function authorOf({ source }: Pick<Credentials, "source">, caller: Caller): Bytes {
   const { from = "", requestId: request = "" } = source ?? {};
-  const token = identity?.subject ?? tokenId ?? "";
+  const user = authorName(caller);
+  const token = caller.identity?.subject ?? caller.tokenId ?? "";
   const last = request === "" ? lastAuthors.get(from) : undefined;
   if (last !== undefined && last.user === user && last.token === token) return last.author;
   const author = formatAuthor({ user: user ?? "", token, address: addressOf(from), request });

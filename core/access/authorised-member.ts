@@ -1,13 +1,13 @@
 /**
  * A member restricted to one caller's permissions. Proposals carry the caller's name. Ranges of keys are checked when they are applied, all
- * other permissions before (before-proposing.ts, role-access.ts). Reads are checked immediately. Created for each request while
- * authentication is on.
+ * other permissions before (before-proposing.ts, role-access.ts). Reads are checked immediately. It keeps nothing of a
+ * request, so all requests with one scoped token share it.
  */
 import { type Bytes, EMPTY } from "../bytes/bytes.ts";
 import { errAuthOldRevision, errInvalidAuthToken, errPermissionDenied, isQuorateError } from "../errors.ts";
 import { overlay } from "../overlay.ts";
 import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
-import type { Member, OnRevoked, PeerInfo, ProposalAttributes, ClusterChange } from "../replica/member.ts";
+import type { CredentialCheck, Member, OnRevoked, PeerInfo, ProposalAttributes, ClusterChange } from "../replica/member.ts";
 import type { CommandAuth } from "../store/auth/auth-change.ts";
 import type { AuthView } from "../store/auth/auth-store.ts";
 import type { Applied, CommandBody, KeyRange, LeaseId, RangeRequest, ResultOf, TxnRequest, TxnResult } from "../store/command.ts";
@@ -46,18 +46,20 @@ const KEY_COMMANDS: ReadonlySet<CommandBody["kind"]> = new Set<CommandBody["kind
 
 export class AuthorisedMember extends ForwardingMember {
   readonly #caller: Caller;
-  readonly #store: StoreView;
+  /** Created on first use, because a write needs none. */
+  #store: StoreView | undefined;
+  readonly #checkCredentials: CredentialCheck | undefined;
   readonly #secrets: SecretFilter;
 
   constructor(member: Member, caller: Caller) {
     super(member);
     this.#caller = caller;
     this.#secrets = new SecretFilter(member.store, caller);
-    this.#store = authorisedStore(member.store, caller, this.#secrets);
+    this.#checkCredentials = credentialCheckOf(caller);
   }
 
   override get store(): StoreView {
-    return this.#store;
+    return (this.#store ??= authorisedStore(this.inner.store, this.#caller, this.#secrets));
   }
 
   override get onRevoked(): OnRevoked | undefined {
@@ -71,14 +73,14 @@ export class AuthorisedMember extends ForwardingMember {
   override async propose<B extends CommandBody>(body: B, attributes: ProposalAttributes = {}): Promise<Applied<ResultOf<B["kind"]>>> {
     const user = nameOf(this.#caller);
     const { store } = this.inner;
-    const { isFromRecipe = false } = attributes;
+    const { session, author, isFromRecipe = false } = attributes;
     const isStale = this.#caller.scope === undefined ? undefined : this.#checkOrCatchUp(user, () => this.#checkScope(body, isFromRecipe));
     if (isStale !== undefined) await isStale;
     if (user !== "" || !store.auth.enabled) checkRevocationList(store, this.#caller, body);
     const authored = withAuthor(body, this.#caller, store.auth, isFromRecipe);
-    const checkCredentials = credentialCheckOf(this.#caller);
+    const checkCredentials = this.#checkCredentials;
     if (!store.auth.enabled)
-      return this.#filtered(this.#checkSecrets(body), this.inner.propose(authored, { ...attributes, checkCredentials }));
+      return this.#filtered(this.#checkSecrets(body), this.inner.propose(authored, { session, author, auth: undefined, checkCredentials }));
     const known = KEY_COMMANDS.has(body.kind) ? this.#caller.revision : undefined;
     // A token can be newer than this member's roles, which decide about its grants in recipe terms.
     if ((known ?? 0) > store.auth.revision || dependsOnLeases(store.auth, user, body)) await this.inner.readBarrier();
@@ -94,7 +96,7 @@ export class AuthorisedMember extends ForwardingMember {
       });
       if (behind !== undefined) await behind;
       try {
-        return await this.#filtered(isFiltered, this.inner.propose(authored, { ...attributes, auth: auth!, checkCredentials }));
+        return await this.#filtered(isFiltered, this.inner.propose(authored, { session, author, auth, checkCredentials }));
       } catch (error) {
         if (known !== undefined || !isQuorateError(error) || error.reason !== "authOldRevision") throw error;
         await this.inner.readBarrier(); // so that this member knows the change
@@ -140,7 +142,7 @@ export class AuthorisedMember extends ForwardingMember {
     const { scope } = this.#caller;
     await this.#checkOrCatchUp(user, () => checkLease(store, user, id));
     if (scope !== undefined) this.#checkScopeOfLease(scope, id);
-    return this.inner.keepAlive(id, signal, credentialCheckOf(this.#caller));
+    return this.inner.keepAlive(id, signal, this.#checkCredentials);
   }
 
   #checkScopeOfLease(scope: Scope, id: LeaseId): void {
@@ -241,8 +243,8 @@ function authorisedStore(store: StoreView, caller: Caller, secrets: SecretFilter
   };
   const checkTxn = (request: TxnRequest): void => {
     checkKnown();
-    checkUser(store.auth, nameOf(caller)); // a transaction without operations touches no keys
-    store.auth.checkTxn(nameOf(caller), request);
+    checkUser(store.auth, caller.user!); // a transaction without operations touches no keys
+    store.auth.checkTxn(caller.user!, request);
     const { scope } = caller;
     if (scope !== undefined) touchTxn(request, (need, range) => checkScope(scope, need, range));
   };

@@ -10,7 +10,7 @@ import { errPermissionDenied, errUserEmpty } from "../errors.ts";
 import { keysToCheck } from "../store/lease/lease-keys.ts";
 import { isSharedLease } from "../store/lease/shared-lease-ids.ts";
 import { type AuthView, ROOT } from "../store/auth/auth-store.ts";
-import { type CommandBody, type LeaseId, NO_LEASE, type TxnRequest } from "../store/command.ts";
+import { type CommandBody, type LeaseId, NO_LEASE, type Operation } from "../store/command.ts";
 import type { StoreView } from "../store/store-view.ts";
 import { checkOwnerRole } from "./app-logins.ts";
 import { checkOf, userAccess } from "./lease-access.ts";
@@ -36,15 +36,17 @@ export function checkProposal(store: StoreView, user: string, body: CommandBody)
  * The leases to which a transaction or an append attaches keys. Attaching requires access to all keys of the lease, because revoking the
  * lease deletes them all, and renewing it requires access to them all.
  */
-export function leasesUsed(body: CommandBody): LeaseId[] {
-  if (body.kind === "txn") return [...collectLeases(body, new Set())];
+export function leasesUsed(body: CommandBody): Iterable<LeaseId> {
+  if (body.kind === "txn") return collectLeases(body.failure, collectLeases(body.success, undefined)) ?? [];
   return body.kind === "append" && body.lease !== NO_LEASE ? [body.lease] : [];
 }
 
-function collectLeases({ success, failure }: TxnRequest, leases: Set<LeaseId>): Set<LeaseId> {
-  for (const operation of [...success, ...failure]) {
-    if (operation.op === "txn") collectLeases(operation, leases);
-    else if ((operation.op === "put" || operation.op === "append") && operation.lease !== NO_LEASE) leases.add(operation.lease);
+/** @param found undefined until there is one, because most transactions use no lease */
+function collectLeases(operations: readonly Operation[], found: Set<LeaseId> | undefined): Set<LeaseId> | undefined {
+  let leases = found;
+  for (const one of operations) {
+    if (one.op === "txn") leases = collectLeases(one.failure, collectLeases(one.success, leases));
+    else if ((one.op === "put" || one.op === "append") && one.lease !== NO_LEASE) (leases ??= new Set()).add(one.lease);
   }
   return leases;
 }

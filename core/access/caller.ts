@@ -1,6 +1,7 @@
 /** The identity behind a request, according to its credentials. */
 import { errInvalidAuthToken } from "../errors.ts";
 import type { CredentialCheck, Member, OnRevoked } from "../replica/member.ts";
+import { ROOT } from "../store/auth/auth-store.ts";
 import type { Scope } from "../tokens/scope.ts";
 import type { PlatformIdentity } from "./platform-identities.ts";
 
@@ -16,6 +17,8 @@ export interface Caller {
   readonly scope?: Scope;
   /** ID of the scoped token, used to revoke it. */
   readonly tokenId?: string;
+  /** Who obtained that token, if it acts as another user: see token-owners.ts. */
+  readonly tokenOwner?: () => string | undefined;
   /** Set for a derived token: see `derivationOf`. */
   readonly derivation?: string | undefined;
   /** ID of the session. Unlike `tokenId`, it is not stored with jobs, which outlast the session. */
@@ -58,6 +61,11 @@ export function formatPermissionsKey({ user, revision, tokenId, sessionId, deriv
 /** undefined for a caller whose access ends only with a change of its user, which the state machine notices by itself. */
 export function credentialCheckOf(caller: Caller): CredentialCheck | undefined {
   return caller.isCurrent && (() => void nameOf(caller));
+}
+
+/** The user whom the history and the audit log name. Every administrator can act as root, so that name would identify nobody. */
+export function authorName({ user, tokenOwner }: Caller): string | null {
+  return user === ROOT ? (tokenOwner?.() ?? ROOT) : user;
 }
 
 /** @throws QuorateError invalidAuthToken */

@@ -7,7 +7,8 @@ import type { AuthView } from "../store/auth/auth-store.ts";
 import { Scope } from "../tokens/scope.ts";
 import { CacheBudget, TextCache } from "../flow/text-cache.ts";
 import type { Caller, ResolvedCaller } from "./caller.ts";
-import { prepareRevocationCheck } from "./revoked-tokens.ts";
+import { followRevocations, prepareRevocationCheck } from "./revoked-tokens.ts";
+import { readOwnerName } from "./token-owners.ts";
 import type { Bytes } from "../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../bytes/utf8.ts";
 
@@ -83,6 +84,7 @@ export class ForwardedCallers {
       ...(allow && { scope: new Scope({ restrictions: allow.map((entries) => ({ allow: entries })) }) }),
       ...(subject !== undefined && { identity: { user, subject, expiresAtMs: Infinity } }),
       ...(isRevoked && { isCurrent: () => auth.tokenKey?.id === kid && !isRevoked(this.#wallMs()) }),
+      ...(id !== undefined && { tokenOwner: followRevocations(this.#member, (store) => readOwnerName(store, id)) }),
       ...(hasLogin && { isLoggedIn: () => auth.user(user)?.hash === hash }),
     };
   }

@@ -3,6 +3,7 @@
  * authentication is on in the default store and off in the namespace, only administrators of the default store have access. The namespace of an
  * app stays that way with authentication on, except that it also accepts its own scoped tokens. So it needs no password of its own.
  */
+import type { Eventually } from "../flow/eventually.ts";
 import type { Member } from "../replica/member.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
 import type { KeyRange } from "../store/command.ts";
@@ -13,7 +14,7 @@ import { Authenticator, type AuthenticatorOptions, type Login, hasPassword } fro
 import { AuthorisedMember, checkAdmin, checkRead } from "./authorised-member.ts";
 import { isAdministrator } from "./before-proposing.ts";
 import { type Caller, type ResolvedCaller, formatPermissionsKey } from "./caller.ts";
-import { scopedTokenIn } from "./scoped-tokens.ts";
+import { type VerifiedToken, scopedTokenIn } from "./scoped-tokens.ts";
 
 export interface NamespaceAuthenticatorOptions extends AuthenticatorOptions {
   /** The default store and its authenticator. */
@@ -133,8 +134,15 @@ export class NamespaceAuthenticator extends Authenticator {
     return this.#main.authenticator.basicCaller(request).then((caller) => this.#memberAs(caller, request));
   }
 
-  protected override async resolvePrepared(request: Credentials): Promise<ResolvedCaller> {
-    if (!this.#usesMain(request)) return super.resolvePrepared(request);
+  protected override cachedToken(request: Credentials): VerifiedToken | undefined {
+    return !this.#member.store.auth.enabled && this.#isGuarded ? undefined : super.cachedToken(request);
+  }
+
+  protected override resolvePrepared(request: Credentials): Eventually<ResolvedCaller> {
+    return this.#usesMain(request) ? this.#resolveAdministrator(request) : super.resolvePrepared(request);
+  }
+
+  async #resolveAdministrator(request: Credentials): Promise<ResolvedCaller> {
     const { authenticator } = this.#main;
     const mainCaller = hasPassword(request) ? await authenticator.basicCaller(request) : authenticator.callerOf(request);
     const caller = this.#admit(mainCaller);

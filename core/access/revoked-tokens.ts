@@ -21,6 +21,8 @@ const MARGIN_SECONDS = 300;
 /** The name in an entry is cut to this length, so that a full store accepts the entry. */
 const NAME_CHARS_MAX = 100;
 
+const LIST_PREFIX = [REVOCATION_LIST.key];
+
 /** The entries of derived tokens. */
 export const DERIVED_ENTRIES: KeyRange = keysUnder(`${REVOCATION_LIST.key}derived/` as Bytes);
 
@@ -71,18 +73,32 @@ export function prepareRevocationCheck(
   const { id } = token;
   const [ofIssued, ...ofDerived] = lineageOf(token).map((one) => readOf(oneKey(keyOf(one)), { countOnly: true }));
   const generation = parseGeneration(id);
-  let [readAt, issuedEndMs, isDerivedListed] = [-1, Infinity, false];
+  const endsOf = followRevocations(member, (store) => {
+    const isListed = (request: RangeRequest): boolean => store.range(request).count > 0;
+    const isIssuedRevoked = isOwnerRevoked(store, id) || isListed(ofIssued!) || hasPasswordEnded(store, token, user);
+    const issuedEndMs = isIssuedRevoked ? -Infinity : generationEndMs(readGenerations(store, user), generation);
+    return { issuedEndMs, isDerivedListed: ofDerived.some(isListed) };
+  });
   return (wallMs) => {
-    const { store } = member;
-    if (readAt !== store.revision) {
-      const isListed = (request: RangeRequest): boolean => store.range(request).count > 0;
-      const isIssuedRevoked = isOwnerRevoked(store, id) || isListed(ofIssued!) || hasPasswordEnded(store, token, user);
-      issuedEndMs = isIssuedRevoked ? -Infinity : generationEndMs(readGenerations(store, user), generation);
-      isDerivedListed = ofDerived.some(isListed);
-      readAt = store.revision;
-    }
-    if (ofApp !== undefined) recordTokenUse(store, ofApp, issuedEndMs, wallMs);
+    const { issuedEndMs, isDerivedListed } = endsOf();
+    if (ofApp !== undefined) recordTokenUse(member.store, ofApp, issuedEndMs, wallMs);
     return isDerivedListed || wallMs >= issuedEndMs;
+  };
+}
+
+/** Returns a function for the current result of `read`, which may read only keys of the list. It runs again after one of those has changed. */
+export function followRevocations<T>(member: { readonly store: StoreView }, read: (store: StoreView) => T): () => T {
+  let known: { readonly versions: object; readonly version: number; readonly result: T } | undefined;
+  let checkedAt = -1;
+  return () => {
+    const { store } = member;
+    // A snapshot replaces the versions, which then count from the start.
+    const { revision, prefixVersions: versions } = store;
+    if (known?.versions === versions && checkedAt === revision) return known.result;
+    const version = versions.of(LIST_PREFIX);
+    if (known?.versions !== versions || known.version !== version) known = { versions, version, result: read(store) };
+    checkedAt = revision;
+    return known.result;
   };
 }
 

@@ -29,7 +29,7 @@ export interface TokenUse extends AppToken {
   /** When a rotation ends it; Infinity if none does, and -Infinity if it is revoked. */
   endedByMs: number;
   /** The requests that were refused because it had ended. */
-  refused?: Activity;
+  refused: Activity | undefined;
 }
 
 /** @returns whether the token is still valid */
@@ -47,10 +47,10 @@ const newTokenUsage = (): TokenUsage => ({ uses: new Map(), streams: new Map() }
 /** Records a request. @param endedByMs see `TokenUse` */
 export function recordTokenUse({ locals }: StoreView, token: AppToken, endedByMs: number, nowMs: number): void {
   const { uses } = locals.get(newTokenUsage);
-  const use = uses.get(token.id) ?? add(uses, { ...token, sentMs: nowMs, endedByMs });
+  const use = uses.get(token.id) ?? add(uses, { ...token, sentMs: nowMs, endedByMs, refused: undefined });
   use.sentMs = nowMs;
   use.endedByMs = endedByMs;
-  if (nowMs < Math.min(token.expiresAtMs, endedByMs)) delete use.refused;
+  if (nowMs < Math.min(token.expiresAtMs, endedByMs)) use.refused = undefined;
   else extend((use.refused ??= newActivity(nowMs)), nowMs);
 }
 

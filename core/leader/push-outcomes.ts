@@ -89,7 +89,7 @@ export class PushOutcomes {
     this.#queue = queue;
     this.#services = services;
     this.#root = root;
-    const isShared = (): boolean => services.member.members().length > 1;
+    const isShared = (): boolean => services.member.hasPeers;
     this.#successes = new AttemptLog(store, successesPrefix(queue), isShared);
     this.#failures = new AttemptLog(store, failuresPrefix(queue), isShared);
     this.#health = readHealth(store, queue);

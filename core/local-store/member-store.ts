@@ -2,7 +2,8 @@
  * The store that recipes use (core/recipes/client-port.ts), on a member in this process. The v1 endpoints are built on it. Reads are
  * linearizable through the member's read barrier; transactions that only read do not go through the log.
  */
-import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError } from "../errors.ts";
+import { errCompacted, errFutureRevision, errLeaseExists, errLeaseTtlTooLarge, isQuorateError, isReason } from "../errors.ts";
+import { type Eventually, andThen } from "../flow/eventually.ts";
 import { mayHaveHappened } from "../replica/unknown-outcome.ts";
 import type { AsOf, CallOptions, ReadOptions, Store, WatchBatch, WatchRequest } from "../recipes/client-port.ts";
 import type { Member, ProposalAttributes } from "../replica/member.ts";
@@ -144,7 +145,7 @@ export class MemberStore implements Store {
   }
 
   get isReplica(): boolean {
-    return this.#member.members().length > 1;
+    return this.#member.hasPeers;
   }
 
   get minLeaseTtlSeconds(): number {
@@ -266,22 +267,33 @@ export class MemberStore implements Store {
     return { kvs, isCut: budget.isSpent };
   }
 
-  async txn(request: TxnRequest, options: MemberTxnOptions = {}): Promise<TxnResult & AsOf> {
-    const { signal, serializable = false, session, hidesPrevious = false } = options;
+  async txn(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
+    return await this.transact(request, options);
+  }
+
+  /** Like `txn`, but a read that has nothing to wait for returns or throws at once. */
+  transact(request: TxnRequest, options: MemberTxnOptions = {}): Eventually<TxnResult & AsOf> {
+    const { signal, serializable = false } = options;
     signal?.throwIfAborted();
     checkTxn(request, this.#options.maxTxnOps);
-    if (isReadOnly(request)) {
-      if (!serializable) await unlessAborted(this.#member.readBarrier(), signal);
-      return await this.#readTxn(request, options);
-    }
+    if (!isReadOnly(request)) return this.#writeTxn(request, options);
+    const barrier = serializable ? undefined : this.#member.readBarrier();
+    return barrier === undefined
+      ? this.#readTxn(request, options)
+      : unlessAborted(barrier, signal).then(() => this.#readTxn(request, options));
+  }
+
+  async #writeTxn(request: TxnRequest, { signal, session, hidesPrevious = false }: MemberTxnOptions): Promise<TxnResult & AsOf> {
     if (!hidesPrevious) checkPrevious(this.#member.store, request);
-    const attributes = session === undefined ? this.#options.txnAttributes : { ...this.#options.txnAttributes, session };
+    const { isFromRecipe, isShared } = this.#options.txnAttributes ?? {};
+    const { compare, success, failure, extras } = request;
+    const command = { kind: "txn", compare, success, failure, extras } as const;
     this.#hasProposed = true;
     this.#changes++;
     let result: TxnResult;
     let revision: number;
     try {
-      ({ result, revision } = await unlessAborted(this.#member.propose({ kind: "txn", ...request }, attributes), signal));
+      ({ result, revision } = await unlessAborted(this.#member.propose(command, { session, isFromRecipe, isShared }), signal));
     } catch (error) {
       if (isQuorateError(error) && !mayHaveHappened(error) && signal?.aborted !== true) this.#changes--;
       throw error;
@@ -291,11 +303,11 @@ export class MemberStore implements Store {
     if (hasLazyList(listsOf(result))) {
       await scheduleRead(this.#options, { read: () => {}, bytesOf: () => BUDGET_BYTES, isOfWrite: true });
     }
-    return { ...result, revision };
+    return asOf(result, revision);
   }
 
   /** Reads the local state, when the scheduler allows it. */
-  async #readTxn(request: TxnRequest, { signal, leavesLazy = false, bytesMax = Infinity }: MemberTxnOptions): Promise<TxnResult & AsOf> {
+  #readTxn(request: TxnRequest, { signal, leavesLazy = false, bytesMax = Infinity }: MemberTxnOptions): Eventually<TxnResult & AsOf> {
     const { store } = this.#member;
     const read = (): TxnResult & AsOf => {
       const result = store.readTxn(request);
@@ -305,18 +317,22 @@ export class MemberStore implements Store {
         // Reading `kvs` of a lazy list would load all its keys at once.
         this.#recordServiceRequest(operation, response.kept !== undefined || response.kvs.length > 0);
       }
-      return { ...result, revision: store.revision };
+      return asOf(result, store.revision);
     };
-    const scheduled = async (): Promise<TxnResult & AsOf> => {
-      const result = await this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found)));
-      return leavesLazy || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal);
+    const scheduled = (): Eventually<TxnResult & AsOf> =>
+      andThen(
+        this.#schedule(request, signal, read, (found) => replyBytes(listsOf(found))),
+        (result) => (leavesLazy || !isKnownToBeLong(listsOf(result)) ? result : this.#withKeys(result, bytesMax, signal)),
+      );
+    const searchIfTooLong = (error: unknown): Promise<TxnResult & AsOf> => {
+      if (!isReason(error, "tooManyKeys") || unlimitedRanges(request) > 1) throw error;
+      return searchInSlices(store, request, this.#options.scheduler.pause, signal);
     };
     try {
-      return await (leavesLazy ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn }));
+      const result = leavesLazy ? scheduled() : this.#asList(request, { signal, read: scheduled, entriesOf: entriesIn });
+      return result instanceof Promise ? result.catch(searchIfTooLong) : result;
     } catch (error) {
-      const isTooLong = isQuorateError(error) && error.reason === "tooManyKeys";
-      if (!isTooLong || unlimitedRanges(request) > 1) throw error;
-      return searchInSlices(store, request, this.#options.scheduler.pause, signal);
+      return searchIfTooLong(error);
     }
   }
 
@@ -394,6 +410,8 @@ export class MemberStore implements Store {
     return unlessAborted(this.#member.leaseRemainingSeconds(id), signal);
   }
 }
+
+const asOf = ({ op, succeeded, responses }: TxnResult, revision: number): TxnResult & AsOf => ({ op, succeeded, responses, revision });
 
 function isChange(result: OperationResult): boolean {
   if (result.op === "txn") return result.responses.some(isChange);
@@ -482,8 +500,11 @@ class WatchBatches implements AsyncIterator<WatchBatch, undefined> {
 const DONE = { done: true, value: undefined } as const;
 
 /** Rejects as soon as the signal fires. The work itself continues. */
-async function unlessAborted<T>(work: Promise<T> | undefined, signal: AbortSignal | undefined): Promise<T> {
-  if (work === undefined || signal === undefined) return work as T;
+function unlessAborted<W extends Promise<unknown> | undefined>(work: W, signal: AbortSignal | undefined): W {
+  return work === undefined || signal === undefined ? work : (raceWith(signal, work) as W);
+}
+
+async function raceWith<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   let stop = (): void => {};
   const aborted = new Promise<never>((_, reject) => {
     stop = () => reject(signal.reason as Error);

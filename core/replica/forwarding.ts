@@ -46,6 +46,10 @@ export class ForwardingCluster implements Cluster {
     return this.#cluster.members();
   }
 
+  get hasPeers(): boolean {
+    return this.#cluster.hasPeers;
+  }
+
   time(): number {
     return this.#cluster.time();
   }
@@ -56,6 +60,10 @@ export class ForwardingCluster implements Cluster {
 
   readBarrier(): Promise<void> | undefined {
     return this.#cluster.readBarrier();
+  }
+
+  get isLeaderless(): boolean {
+    return this.#cluster.isLeaderless === true;
   }
 
   onLeaderless(listener: () => void): () => void {

@@ -45,14 +45,14 @@ export type CredentialCheck = () => void;
 
 /** Attributes of a command besides its body. */
 export interface ProposalAttributes {
-  readonly session?: CommandSession;
-  readonly auth?: CommandAuth;
+  readonly session?: CommandSession | undefined;
+  readonly auth?: CommandAuth | undefined;
   /** The sender, see core/store/author.ts. */
-  readonly author?: Bytes;
+  readonly author?: Bytes | undefined;
   /** A recipe of the server has built the command, so it may make the writes that verbs reserve for recipes. Not stored. */
-  readonly isFromRecipe?: boolean;
+  readonly isFromRecipe?: boolean | undefined;
   /** The command serves several requests of one caller, so its author has no address and no request ID. Not stored. */
-  readonly isShared?: boolean;
+  readonly isShared?: boolean | undefined;
   /** Set for credentials whose revocation the state machine would not notice: see access-checks.ts. Not stored. */
   readonly checkCredentials?: CredentialCheck | undefined;
 }
@@ -81,6 +81,8 @@ export interface Cluster {
   readonly term: number;
   status(): MemberStatus;
   members(): readonly PeerInfo[];
+  /** Whether there are other members. Unlike `members`, it is cheap enough to check with every request. */
+  readonly hasPeers: boolean;
   /** The store's time of day, in milliseconds since 1970. It goes back if the wall clocks of the members are set back by more than 3 s. */
   time(): number;
   /** By how much the timestamp, which never goes back, is ahead of `time`. It is 0 unless the clock was set back. */
@@ -93,6 +95,8 @@ export interface Cluster {
    * @returns a function that removes the listener
    */
   onLeaderless?(listener: () => void): () => void;
+  /** Whether `onLeaderless` is due now. */
+  readonly isLeaderless?: boolean;
   /** Like `onLeaderless`, but only for `MemberStatus.isStalled`. For etcd's watches, which outlast a lost leader. */
   onStalled?(listener: () => void): () => void;
   /** Changes the membership or the leader. @returns the new member for `add` @throws QuorateError see `ClusterChange` */

@@ -21,6 +21,7 @@ import type { CredentialCheck, ProposalAttributes } from "./member.ts";
 import { type Leadership, errStalled } from "./cluster/leadership.ts";
 import type { ClockSync } from "./clock/clock-sync.ts";
 import type { Keyspace } from "./keyspace.ts";
+import { checkSession } from "../store/sessions.ts";
 import { expectedKeysOf } from "../store/txn-extras.ts";
 import { checkExpectedKeys } from "./leases/expected-keys.ts";
 
@@ -104,6 +105,7 @@ export class Proposals {
   propose(body: Proposal, check?: CredentialCheck): Promise<Applied> {
     return new Promise<Applied>((resolve, reject) => {
       try {
+        if (body.session !== undefined) checkSession(body.session);
         const cost = this.#costOf(body);
         const hasExpectedKeys = expectedKeysOf(unwrap(body)) !== undefined;
         if (hasExpectedKeys || !this.#checkHere(check)) this.#forward(body, check).then(resolve, reject);

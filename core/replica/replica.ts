@@ -4,6 +4,8 @@
  *
  * A failed device or a broken invariant stops the member. `onFailed` is then called once, and nothing is acknowledged afterwards.
  */
+import type { Bytes } from "../bytes/bytes.ts";
+import type { CommandAuth } from "../store/auth/auth-change.ts";
 import { hexId } from "../bytes/hex-id.ts";
 import { InvariantError, assert } from "../invariant.ts";
 import { QuorateError, errBadField, errLeaderChanged, errNotLeader, errStopped } from "../errors.ts";
@@ -11,6 +13,7 @@ import type { Entry, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts"
 import {
   type Applied,
   type CommandBody,
+  type CommandSession,
   type LeaseId,
   type NamespaceResult,
   type ResultOf,
@@ -19,7 +22,6 @@ import {
 } from "../store/command.ts";
 import { GENERAL_STATE_VERSION, MINIMUM_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { NamespaceChange } from "../store/namespace-change.ts";
-import { checkSession } from "../store/sessions.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
 import { StateMachine } from "../store/state-machine.ts";
 import type { StoreView } from "../store/store-view.ts";
@@ -429,9 +431,11 @@ export class Replica implements Member {
     return applied as Promise<Applied<ResultOf<B["kind"]>>>;
   }
 
-  async #proposeWith(body: CommandBody, { session, auth, author, checkCredentials }: ProposalAttributes): Promise<Applied> {
-    if (session !== undefined) checkSession(session);
-    const proposal = { ...body, ...(session && { session }), ...(auth && { auth }), ...(author !== undefined && { author }) };
+  #proposeWith(body: CommandBody, { session, auth, author, checkCredentials }: ProposalAttributes): Promise<Applied> {
+    const proposal: CommandBody & { session?: CommandSession; auth?: CommandAuth; author?: Bytes } = { ...body };
+    if (session !== undefined) proposal.session = session;
+    if (auth !== undefined) proposal.auth = auth;
+    if (author !== undefined) proposal.author = author;
     return this.#proposals.propose(proposal, checkCredentials);
   }
 
@@ -555,6 +559,10 @@ export class Replica implements Member {
     return this.#leadership.admitRead(() => this.#consensus.readBarrier());
   }
 
+  get isLeaderless(): boolean {
+    return this.#leadership.isUnusable;
+  }
+
   onLeaderless(listener: () => void): () => void {
     return this.#leadership.onLeaderless(listener);
   }
@@ -620,7 +628,7 @@ export class Replica implements Member {
     if (elapsed > 2 * this.#options.tickMs) this.stats.lateHeartbeats++;
     for (const keyspace of this.#keyspaces.values()) keyspace.lead(term, now, elapsed);
     // The hash of the default store covers all namespaces.
-    if (this.#consensus.members().length > 1) this.defaultKeyspace.alarms.compareStates(term, now);
+    if (this.hasPeers) this.defaultKeyspace.alarms.compareStates(term, now);
   }
 
   #freeCompacted(): void {
@@ -673,6 +681,10 @@ export class Replica implements Member {
       leaderSince: this.#leadership.since,
       upgradeHoldEndsAt: this.#versionMonitor.holdEndsAt(),
     };
+  }
+
+  get hasPeers(): boolean {
+    return this.#consensus.members().length > 1;
   }
 
   members(): readonly PeerInfo[] {

@@ -52,8 +52,13 @@ export function listsOf(result: Result): readonly KeyList[] {
 }
 
 /** The previous keys that puts return. They are not among `listsOf`, which determines the results that sessions store. */
-export const replacedBy = ({ responses }: TxnResult): KeyValue[] =>
-  responses.flatMap((one) => (one.op === "txn" ? replacedBy(one) : one.op === "put" && one.prev !== null ? one.prev : []));
+export function replacedBy({ responses }: TxnResult, found: KeyValue[] = []): KeyValue[] {
+  for (const one of responses) {
+    if (one.op === "txn") replacedBy(one, found);
+    else if (one.op === "put" && one.prev !== null) found.push(one.prev);
+  }
+  return found;
+}
 
 /** Budget for the previous keys that the deletions of one command read eagerly. The others are read lazily. */
 export const eagerReadBudget = (): ReadBudget => new ReadBudget(BYTES_AT_ONCE, KEYS_AT_ONCE);

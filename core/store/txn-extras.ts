@@ -16,7 +16,8 @@ const NONE: readonly TxnExtras[] = [];
 /** The extras of a transaction and of those nested in either of its branches. */
 export function extrasIn({ extras, success, failure }: TxnRequest): readonly TxnExtras[] {
   let all = extras === undefined ? NONE : [extras];
-  for (const branch of [success, failure]) for (const one of branch) if (one.op === "txn") all = all.concat(extrasIn(one));
+  for (const one of success) if (one.op === "txn") all = all.concat(extrasIn(one));
+  for (const one of failure) if (one.op === "txn") all = all.concat(extrasIn(one));
   return all;
 }
 

@@ -1,5 +1,6 @@
 /** The requests, streams and WebSockets that are open in one namespace or server, so that they can be ended with it. */
 import type { QuorateError } from "../../errors.ts";
+import type { Eventually } from "../../flow/eventually.ts";
 import { overlay } from "../../overlay.ts";
 import type { ApiReply, ApiRequest, Handler, ReplySink } from "./exchange.ts";
 import { errorReply } from "./pages.ts";
@@ -39,11 +40,11 @@ export class OpenRequests {
   }
 
   /** Runs a handler, and registers the request until its reply is complete. */
-  async run(request: ApiRequest, handle: Handler): Promise<ApiReply> {
+  run(request: ApiRequest, handle: Handler): Eventually<ApiReply> {
     if (this.#why !== undefined) return errorReply(request.path, this.#why);
     const waits: End[] = [];
     let isRunning = true;
-    const onHangUp = request.onHangUp?.bind(request);
+    const { onHangUp } = request;
     request.onHangUp = (listener) => {
       if (this.#why !== undefined) return listener(this.#why);
       let hasEnded = false;
@@ -56,19 +57,32 @@ export class OpenRequests {
         waits.push(end);
         this.#open.add(end);
       }
-      onHangUp?.(end);
+      onHangUp?.call(request, end);
     };
-    this.#running++;
-    try {
-      const reply = await handle(request);
-      const { body, onSocket } = reply;
-      if (onSocket !== undefined) return { ...reply, onSocket: (socket) => onSocket(this.#socket(socket)) };
-      return typeof body === "function" ? { ...reply, body: (sink) => body(this.#sink(sink)) } : reply;
-    } finally {
+    const finish = (): void => {
       isRunning = false;
       this.#running--;
       for (const end of waits) this.#open.delete(end);
+    };
+    const replied = (reply: ApiReply): ApiReply => (finish(), this.#following(reply));
+    const failed = (error: unknown): never => {
+      finish();
+      throw error;
+    };
+    this.#running++;
+    try {
+      const reply = handle(request);
+      return reply instanceof Promise ? reply.then(replied, failed) : replied(reply);
+    } catch (error) {
+      return failed(error);
     }
+  }
+
+  /** Registers the stream or the WebSocket of a reply when that begins. */
+  #following(reply: ApiReply): ApiReply {
+    const { body, onSocket } = reply;
+    if (onSocket !== undefined) return { ...reply, onSocket: (socket) => onSocket(this.#socket(socket)) };
+    return typeof body === "function" ? { ...reply, body: (sink) => body(this.#sink(sink)) } : reply;
   }
 
   #sink(sink: ReplySink): ReplySink {

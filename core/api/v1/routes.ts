@@ -6,7 +6,8 @@ import type { SocketRoutes } from "../http/pipeline.ts";
 import { nameOf } from "../../access/caller.ts";
 import { checkUser } from "../../access/before-proposing.ts";
 import { resolveCaller } from "./framework/callers.ts";
-import { Dispatcher, checkedQuery, entryOf, routerOf } from "./framework/dispatch.ts";
+import { Dispatcher, routerOf } from "./framework/dispatch.ts";
+import { RequestFields } from "./framework/request-fields.ts";
 import { wantsEarlyHeaders, withEarlyHeaders } from "./framework/early-headers.ts";
 import { MemberStore } from "../../local-store/member-store.ts";
 import { description } from "./framework/description.ts";
@@ -24,7 +25,7 @@ export function v1Routes(deps: V1Deps): Route[] {
   const services = v1Services(deps);
   const dispatcher = new Dispatcher(services, router);
   const handle: Handler = (request) =>
-    wantsEarlyHeaders(request) ? withEarlyHeaders(services, request, () => dispatcher.handle(request)) : dispatcher.handle(request);
+    wantsEarlyHeaders(request) ? withEarlyHeaders(services, request, async () => dispatcher.handle(request)) : dispatcher.handle(request);
   const pathOf: Route["pathOf"] = (request) => dispatcher.pathOf(request);
   const appliesCondition: Route["appliesCondition"] = (header, request) => dispatcher.appliesCondition(header, request);
   return [
@@ -64,7 +65,7 @@ export function v1Sockets(deps: V1Deps): V1Sockets {
     isAt: (path) => path === watchOperation.path,
     open: (request) =>
       orRefusal(request, async () => {
-        const params = checkedQuery(entryOf(watchOperation.build()), request) as WatchParams;
+        const params = new RequestFields(watchOperation.build()).query(request) as WatchParams;
         const first = [params.key, params.prefix, params.from].every((one) => one === undefined) ? undefined : params;
         const watching = await watchingOf(request);
         if (first !== undefined) checkWatch(watching, first);

@@ -121,7 +121,7 @@ export class Leadership {
 
   /** See `Member.onLeaderless`. */
   onLeaderless(listener: () => void): () => void {
-    if (this.#isLeaderless || this.#isStalled) listener();
+    if (this.isUnusable) listener();
     else this.#leaderlessListeners.add(listener);
     return () => void this.#leaderlessListeners.delete(listener);
   }
@@ -131,6 +131,11 @@ export class Leadership {
     if (this.#isStalled) listener();
     else this.#stalledListeners.add(listener);
     return () => void this.#stalledListeners.delete(listener);
+  }
+
+  /** See `Member.isLeaderless`. */
+  get isUnusable(): boolean {
+    return this.#isLeaderless || this.#isStalled;
   }
 
   get isStalled(): boolean {
@@ -147,7 +152,7 @@ export class Leadership {
     this.#isStalled = this.#options.consensus.status().isStalled === true;
     if (this.#isStalled) callSome(this.#stalledListeners);
     if (this.#isLeaderless) this.#logNoQuorum(nowMs - this.#leaderlessSinceMs);
-    if (this.#isLeaderless || this.#isStalled) callSome(this.#leaderlessListeners);
+    if (this.isUnusable) callSome(this.#leaderlessListeners);
   }
 
   /** Gives up leadership locally after a failure, whatever the other members believe. */

@@ -104,7 +104,9 @@ export class QuotaManager {
   admit(command: CommandBody, bytes: number): boolean {
     const { store, room, isLeading } = this.#options;
     const lacksDisk = room.majorityLacksDisk;
-    const isFarBelowQuota = store.sizeBytes() + bytes <= this.quotaBytes * HISTORY_QUOTA_PART;
+    const isBelow = (quotaBytes: number): boolean => store.sizeBytes() + bytes <= quotaBytes * HISTORY_QUOTA_PART;
+    // The own quota is never the larger one, and needs no look at the other members.
+    const isFarBelowQuota = isBelow(store.quotaBytes) || isBelow(this.quotaBytes);
     if (isFarBelowQuota && !lacksDisk && !this.#isAlarmed()) return true;
 
     if (lacksDisk && beginsRequestRecord(command)) throw errNoSpace();

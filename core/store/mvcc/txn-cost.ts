@@ -112,7 +112,8 @@ export const hasRanges = ({ compare, success, failure }: TxnRequest): boolean =>
   compare.some(isRange) || success.some(mayScan) || failure.some(mayScan);
 const isRange = ({ end }: KeyRange): boolean => end !== EMPTY;
 /** Nearly all transactions have no such operation. */
-const mayScan = (operation: Operation): boolean => operation.op === "txn" || (operation.op === "range" && isRange(operation));
+const mayScan = (operation: Operation): boolean =>
+  operation.op === "txn" ? hasRanges(operation) : operation.op === "range" && isRange(operation);
 const isRetained = ({ revision }: RangeRequest, store: VersionStore): boolean =>
   revision <= store.revision && revision >= store.compactedRevision;
 
@@ -124,10 +125,9 @@ interface Branches {
 
 function scansOf({ compare, success, failure }: TxnRequest, isExecuted: boolean): Branches {
   const inBranch = (operations: readonly Operation[]): (Scan | Branches)[] =>
-    operations.flatMap((operation): (Scan | Branches)[] => {
-      if (operation.op === "txn") return [scansOf(operation, isExecuted)];
-      return isExecuted && operation.op === "range" && isRange(operation) ? [operation] : [];
-    });
+    operations
+      .filter((one) => one.op === "txn" || (isExecuted && mayScan(one)))
+      .map((one) => (one.op === "txn" ? scansOf(one, isExecuted) : (one as Scan)));
   return { always: compare.filter(isRange), either: [inBranch(success), inBranch(failure)] };
 }
 

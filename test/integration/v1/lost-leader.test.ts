@@ -1,6 +1,5 @@
 /** Requests at a follower when the leader's machine fails without closing its connections: see core/replica/cluster/leader-calls.ts. */
 import { expect, test } from "vitest";
-import { isLeaderless } from "../../../core/api/v1/framework/leaderless.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const UNKNOWN = [503, { outcome: "unknown" }];
@@ -54,7 +53,7 @@ test("without a leader, the stream of a topic has status 200 and an error event,
     const { lab, time, members } = cluster;
     await cluster.sync();
     lab.isolate(lab.leader!, 60_000);
-    while (!isLeaderless(members[0]!)) await time.sleep(100);
+    while (members[0]!.isLeaderless !== true) await time.sleep(100);
     const reply = await cluster.request("GET", "/v1/topics/news", undefined, { accept: "text/event-stream" })(0);
     expect([reply.status, await reply.text()]).toEqual([200, expect.stringMatching(/^event: error\n.*no_leader/)]);
   }));

@@ -97,6 +97,10 @@ export class LocalMember implements Member {
     };
   }
 
+  get hasPeers(): boolean {
+    return this.members().length > 1;
+  }
+
   members(): readonly PeerInfo[] {
     const urls = { peerUrls: ["http://127.0.0.1:2380"], clientUrls: ["http://127.0.0.1:2379"] };
     return [{ id: this.memberId, name: "default", ...urls, learner: false }];

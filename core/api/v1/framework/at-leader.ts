@@ -7,18 +7,19 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { type QuorateError, errInvalidAuthToken } from "../../../errors.ts";
 import { whenAborted } from "../../../recipes/when-aborted.ts";
-import { type Caller, credentialCheckOf } from "../../../access/caller.ts";
+import { credentialCheckOf } from "../../../access/caller.ts";
 import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import type { RequestSource } from "../../../access/credentials.ts";
 import { IDEMPOTENCY_KEY, SIGNIFICANT_HEADERS } from "../idempotency/idempotency-key.ts";
 import { identifyCaller } from "./callers.ts";
+import type { CheckedCall } from "./checked-call.ts";
 import { type ClientRequest, sendToLeader } from "./leader-messages.ts";
 import { passesOnRenewal } from "./leaderless.ts";
-import type { Call, Operation } from "./operation.ts";
 import { queryWithoutToken } from "./request-credentials.ts";
 
 /** Whether this member has to offer a request to the leader. A request is never forwarded twice. */
-export function isForLeader(operation: Operation, call: Call): boolean {
+export function isForLeader(call: CheckedCall): boolean {
+  const { operation } = call;
   const { member } = call.services;
   if (call.request instanceof ForwardedRequest || member.forwarding?.isFollower() !== true) return false;
   return operation.runsAtLeader?.(call as never) === true || passesOnRenewal(operation, member);
@@ -26,11 +27,10 @@ export function isForLeader(operation: Operation, call: Call): boolean {
 
 /**
  * Returns the leader's reply; undefined if this member has to handle the request.
- * @param author see `ResolvedCaller`
  * @throws QuorateError invalidAuthToken, and as `RequestForwarding.send`
  */
-export async function forwardToLeader(operation: Operation, call: Call, author: Caller | undefined): Promise<ApiReply | undefined> {
-  const { request, permissionsKey, services, signal } = call;
+export async function forwardToLeader(call: CheckedCall): Promise<ApiReply | undefined> {
+  const { operation, request, author, permissionsKey, services, hangUp: signal } = call;
   const sender = request.header(IDEMPOTENCY_KEY) === undefined ? call.caller : await identifyCaller(call);
   // While authentication is off, a password selects the idempotency keys, but the author stays anonymous.
   const named = author ?? (sender === call.caller ? undefined : call.caller);

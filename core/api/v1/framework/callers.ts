@@ -1,5 +1,6 @@
 /** Determines who has sent a v1 request. */
 import type { Bytes } from "../../../bytes/bytes.ts";
+import type { Eventually } from "../../../flow/eventually.ts";
 import { keysUnder } from "../../../recipes/requests.ts";
 import { commonOf, entryPermits } from "../../../tokens/entry.ts";
 import { hasPassword } from "../../../access/authenticator.ts";
@@ -36,7 +37,7 @@ export function managesLocally({ caller, services }: Pick<Call, "caller" | "serv
  * Authenticates a request. Its member checks permissions also if authentication is enabled while the request lasts.
  * @throws QuorateError invalidAuthToken, userEmpty
  */
-export function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Promise<ResolvedCaller> {
+export function resolveCaller({ authenticator }: Pick<V1Services, "authenticator">, request: ApiRequest): Eventually<ResolvedCaller> {
   return authenticator.resolveCaller(new RequestCredentials(request));
 }
 
@@ -44,7 +45,7 @@ export function resolveCaller({ authenticator }: Pick<V1Services, "authenticator
  * Like `Call.caller`, but checks a password even while authentication is off. Tokens and idempotency keys need that, because they must
  * still belong to their user once it is on.
  */
-export function identifyCaller({ caller, request, services }: Pick<Call, "caller" | "request" | "services">): Caller | Promise<Caller> {
+export function identifyCaller({ caller, request, services }: Pick<Call, "caller" | "request" | "services">): Eventually<Caller> {
   if (services.member.store.auth.enabled) return caller;
   const credentials = new RequestCredentials(request);
   return hasPassword(credentials) ? services.authenticator.basicCaller(credentials) : caller;

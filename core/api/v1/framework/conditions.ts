@@ -65,7 +65,14 @@ export interface Conditions {
  * @throws QuorateError badField
  */
 export function conditionsOf(headers: ConditionHeaders, key: Bytes, clockMs: () => number): Conditions {
-  const all = [...matches(headers, key), ...guards(headers), ...acks(headers, clockMs)];
+  const isUnconditional =
+    (headers["if-match"] ?? headers["if-none-match"] ?? headers["quorate-guard"] ?? headers["quorate-ack"]) === undefined;
+  return isUnconditional ? NONE : combine([...matches(headers, key), ...guards(headers), ...acks(headers, clockMs)]);
+}
+
+const NONE = combine([]);
+
+function combine(all: readonly Condition[]): Conditions {
   return {
     compares: all.map(({ compare }) => compare),
     beside: all.flatMap(({ beside }) => beside ?? []),

@@ -1,72 +1,50 @@
-/** Finds the operation for a request, authenticates the caller, checks each field, and turns errors into replies. */
-import type * as z from "zod";
-import { EMPTY } from "../../../bytes/bytes.ts";
-import { utf8Decode } from "../../../bytes/utf8.ts";
-import { errBadField, errBehind, errInternal, errMethodNotAllowed, errNoLeader, errNothingThere, isQuorateError } from "../../../errors.ts";
-import type { Member } from "../../../replica/member.ts";
+/** The path of every v1 request: finds its operation, authenticates the caller, validates the fields, runs the handler, and completes the reply. */
 import type { ResolvedCaller } from "../../../access/caller.ts";
-import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
-import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
-import { Router } from "../../http/router.ts";
-import { SERIALIZABLE, withReadConsistency } from "../../local-reads.ts";
-import { resolveCaller } from "./callers.ts";
-import { CheckedCall } from "./checked-call.ts";
-import type { Steps } from "../../../flow/steps.ts";
-import { FIELD_MESSAGES, badField } from "./field-messages.ts";
-import { isDense, parseJson, parseJsonInSteps } from "./json-body.ts";
-import { alwaysNeedsLeader, isLeaderless, passesOnRenewal, withoutWaiting } from "./leaderless.ts";
-import { limitLists } from "./long-lists.ts";
-import { checkTxnsSize, errBodyTooLarge, limitFields } from "./long-txns.ts";
-import { withMissingGrant } from "./missing-grant.ts";
-import { decodeBytes } from "./percent.ts";
-import { GUARD, GuardedStore } from "./guarded-store.ts";
-import { callerNameOf } from "../../../local-store/service-callers.ts";
+import { EMPTY } from "../../../bytes/bytes.ts";
+import { errBadField, errBehind, errInternal, errMethodNotAllowed, errNoLeader, errNothingThere, isQuorateError } from "../../../errors.ts";
+import { type Eventually, andThen } from "../../../flow/eventually.ts";
 import { MemberStore, type MemberStoreOptions } from "../../../local-store/member-store.ts";
-import { hasSerializable } from "./openapi.ts";
-import { BYTES, type LazyOperation, type Operation } from "./operation.ts";
-import { type OperationGroup, RECIPE_OPS_MAX } from "./operation-group.ts";
+import { scheduleSteps } from "../../../local-store/scheduled-steps.ts";
+import { callerNameOf } from "../../../local-store/service-callers.ts";
+import type { Member } from "../../../replica/member.ts";
+import { NAMESPACE_HEADER } from "../../http/choose-namespace.ts";
+import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import { problemReply, withCredentialsDetail } from "../../http/problem.ts";
+import { Router } from "../../http/router.ts";
+import { withReadConsistency } from "../../local-reads.ts";
 import { Deduplicator } from "../idempotency/deduplicator.ts";
 import { idempotencyKeyOf } from "../idempotency/idempotency-key.ts";
 import { RepeatAwareMember } from "../idempotency/repeat-aware-member.ts";
-import { lastEventId, wantsEvents } from "./waiting.ts";
-import { CALLS, FAILOVER, REPEATS, REVISION, timeHeaders } from "./reply.ts";
-import type { V1Services } from "./services.ts";
-import { scheduleSteps } from "../../../local-store/scheduled-steps.ts";
 import { ForwardedRequest, forwardToLeader, inOnePiece, isForLeader } from "./at-leader.ts";
+import { resolveCaller } from "./callers.ts";
+import { type CallHead, CheckedCall } from "./checked-call.ts";
+import { GUARD, GuardedStore } from "./guarded-store.ts";
+import { isDense } from "./json-body.ts";
 import { type LeaderMessage, type LeaderReply, isPermitRequest } from "./leader-messages.ts";
+import { alwaysNeedsLeader, passesOnRenewal, withoutWaiting } from "./leaderless.ts";
+import { errBodyTooLarge } from "./long-txns.ts";
+import { withMissingGrant } from "./missing-grant.ts";
+import { type OperationGroup, RECIPE_OPS_MAX } from "./operation-group.ts";
+import type { LazyOperation, Operation } from "./operation.ts";
+import { CALLS, FAILOVER, REPEATS, REVISION, timeHeaders } from "./reply.ts";
+import { RequestFields } from "./request-fields.ts";
+import type { V1Services } from "./services.ts";
+import { lastEventId } from "./waiting.ts";
 
 /** The same URL serves every caller and namespace. nginx also caches the responses to requests with credentials, unless they say this. */
 const VARY = `authorization, ${NAMESPACE_HEADER}`;
+const MIN_REVISION = "quorate-min-revision";
+const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
 
-/** An operation, with everything that is the same for all its requests. */
-export interface Entry {
-  readonly operation: Operation;
-  /** Path parameters, each with its range of segments. One that matches the rest of the path has no end. */
-  readonly params: readonly { readonly name: string; readonly start: number; readonly end: number | undefined }[];
-  /** Fields of the path and the query that contain arbitrary bytes: see `bytesParam`. */
-  readonly bytes: ReadonlySet<string>;
-  readonly hasEvents: boolean;
-  /** Whether `?serializable` is handled here, for reads that do not have this parameter themselves. */
-  readonly readsLocally: boolean;
-}
-
-/** The parts of a request that are validated before its body. */
-interface Head extends ResolvedCaller {
-  readonly params: object;
-  readonly query: object;
-  readonly headers: object;
-  readonly request: ApiRequest;
-}
-
+/** Serves the v1 API of one store. */
 export class Dispatcher {
   readonly #services: V1Services;
   readonly #deduplicator: Deduplicator;
   /** Created on first use, so that a request does not copy the services. */
   readonly #storeOptions = new Map<OperationGroup, MemberStoreOptions>();
-  readonly #router: Router<() => Entry>;
+  readonly #router: Router<() => RequestFields>;
 
-  constructor(services: V1Services, router: Router<() => Entry>) {
+  constructor(services: V1Services, router: Router<() => RequestFields>) {
     this.#router = router;
     this.#services = services;
     this.#deduplicator = new Deduplicator(services);
@@ -81,42 +59,28 @@ export class Dispatcher {
     return this.#handleForwarded(new ForwardedRequest(message, signal));
   }
 
-  /** Handles a request. Never throws: errors become replies. */
-  async handle(request: ApiRequest): Promise<ApiReply> {
-    let reply: ApiReply;
+  /**
+   * Handles a request, at once if it has nothing to wait for. Never throws: errors become replies.
+   * @param forwarded the caller, if another member has authenticated it
+   */
+  handle(request: ApiRequest, forwarded?: ResolvedCaller): Eventually<ApiReply> {
+    let call: CheckedCall | undefined;
+    const complete = (reply: ApiReply): ApiReply => this.#complete(reply, request, call?.operation.hasEvents);
+    const fail = (error: unknown): ApiReply => this.#complete(this.#problemReply(error, request, call), request);
     try {
-      reply = await this.#respond(request);
+      const reply = this.#validate(request, forwarded, (checked) => this.#run((call = checked)));
+      return reply instanceof Promise ? reply.then(complete, fail) : complete(reply);
     } catch (error) {
-      reply = this.#problemReply(error, request);
+      return fail(error);
     }
-    const { member, host, isDurable } = this.#services;
-    const headers: Record<string, string> = {
-      [REVISION]: String(member.store.revision),
-      ...timeHeaders(host),
-      "cache-control": "no-store",
-      ...reply.headers,
-    };
-    if (member.members().length > 1) headers[FAILOVER] = "true";
-    else if (isDurable === true) headers[REPEATS] = "true";
-    if (request.serveSubrequest !== undefined) headers[CALLS] = "true";
-    if (headers["cache-control"] !== "no-store") headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${VARY}` : VARY;
-    if (request.method !== "HEAD" || typeof reply.body !== "string") return { ...reply, headers };
-    const length = reply.status === 204 || reply.status === 304 ? {} : { "content-length": String(reply.body.length) };
-    return { ...reply, headers: { ...headers, ...length }, body: EMPTY };
   }
 
-  /** The follower adds the headers that every reply has. @returns undefined to decline the request */
+  /** @returns undefined to decline the request */
   async #handleForwarded(request: ForwardedRequest): Promise<ApiReply | undefined> {
     const caller = this.#services.authenticator.resolveForwarded(request.caller, request);
     if (caller === undefined) return undefined;
-    const reply = await this.#respond(request, caller).catch((error: unknown) => this.#problemReply(error, request));
+    const reply = await this.handle(request, caller);
     return request.isAccepted ? await inOnePiece(reply) : undefined;
-  }
-
-  #problemReply(error: unknown, request: ApiRequest): ApiReply {
-    const known = isQuorateError(error) ? error : undefined;
-    if (known === undefined) this.#services.onInternalError(error, request.source);
-    return problemReply(withCredentialsDetail(known ?? errInternal(), request));
   }
 
   /** See `Route`. */
@@ -130,7 +94,7 @@ export class Dispatcher {
     return operation === undefined || header === GUARD || header in (operation.headers?.shape ?? {});
   }
 
-  #find({ method, path }: Pick<ApiRequest, "method" | "path">): Entry | undefined {
+  #find({ method, path }: Pick<ApiRequest, "method" | "path">): RequestFields | undefined {
     return this.#router.find(method === "HEAD" ? "GET" : method, path)?.();
   }
 
@@ -140,86 +104,87 @@ export class Dispatcher {
     return allow === "" ? problemReply(errNothingThere(path)) : problemReply(errMethodNotAllowed(method, allow), { allow });
   }
 
-  /** @param forwarded the caller, if another member has authenticated it */
-  async #respond(request: ApiRequest, forwarded?: ResolvedCaller): Promise<ApiReply> {
-    const entry = this.#find(request);
-    if (entry === undefined) return this.#unmatched(request);
-    const { operation } = entry;
-    if (request.body.length > this.#services.maxRequestBytes && operation.inSteps === undefined)
-      throw errBodyTooLarge(this.#services.maxRequestBytes);
-    const isLong = request.body.length > shortBytesOf(operation, this.#services.maxRequestBytes);
+  /** Authenticates and validates a request, and passes it to `run`. A dense body counts against a memory limit until that has ended. */
+  #validate(request: ApiRequest, forwarded: ResolvedCaller | undefined, run: (call: CheckedCall) => Eventually<ApiReply>) {
+    const fields = this.#find(request);
+    if (fields === undefined) return this.#unmatched(request);
+    const { maxRequestBytes, memoryLimits, scheduler, after } = this.#services;
+    if (request.body.length > maxRequestBytes && fields.operation.inSteps === undefined) throw errBodyTooLarge(maxRequestBytes);
+    const isLong = fields.isLong(request, maxRequestBytes);
     if (isLong) request.keepOrder?.();
-    const { caller, author, permissionsKey, member: resolved } = forwarded ?? (await resolveCaller(this.#services, request));
-    const allowed = isLeaderless(this.#services.member) ? withoutWaiting(resolved) : resolved;
-    const params = check(operation.params, paramsOf(entry, request.path), "path");
-    const query = checkedQuery(entry, request);
-    // Only the read barrier can tell whether a member that is behind its reader lags, or has lost its data.
-    const readsLocally = entry.readsLocally && positionOf(request, query) <= this.#services.member.store.revision;
-    const member = readsLocally ? withReadConsistency(allowed, request) : allowed;
-    const headers = check(operation.headers, headersOf(operation, request), "header");
-    const head = { params, query, headers, request, member, caller, author, permissionsKey };
-    if (!isLong) return await this.#call(entry, head, bodyOf(operation, request));
-    const read = (): Promise<unknown> => scheduleSteps(this.#services.scheduler, Infinity, this.#longBodyOf(operation, request), true);
-    const use = (body: unknown): Promise<ApiReply> => this.#call(entry, head, body);
-    const { memoryLimits, scheduler, after } = this.#services;
-    return memoryLimits !== undefined && (await scheduleSteps(scheduler, 1, isDense(request.body), true))
-      ? memoryLimits.handleDense(read, use, after)
-      : use(await read());
-  }
-
-  async #call(entry: Entry, head: Head, body: unknown): Promise<ApiReply> {
-    try {
-      const { member } = this.#services;
-      if (alwaysNeedsLeader(entry.operation, head.request) && isLeaderless(member) && !passesOnRenewal(entry.operation, member))
-        throw errNoLeader();
-      await this.#catchUp(head.request);
-      const key = idempotencyKeyOf(head.request);
-      const call = this.#callOf(entry, head, body);
-      if (head.request instanceof ForwardedRequest) head.request.isAccepted = true;
-      const ofLeader = isForLeader(entry.operation, call) ? await forwardToLeader(entry.operation, call, head.author) : undefined;
-      if (ofLeader !== undefined) return ofLeader;
-      const reply = await (key === undefined || isStream(entry, head)
-        ? entry.operation.handle(call)
-        : this.#deduplicator.handle(entry.operation, call, key));
-      return entry.hasEvents ? { ...reply, headers: { ...reply.headers, vary: "accept" } } : reply;
-    } catch (error) {
-      head.member.audit?.refused(error);
-      throw withMissingGrant(error, { ...head, body, services: this.#services }, entry.operation);
-    }
-  }
-
-  #callOf({ operation }: Entry, head: Head, body: unknown): CheckedCall {
-    const { params, query, headers, request, caller, permissionsKey, member: allowed } = head;
-    const services = this.#services;
-    const proposes = operation.repeat === "command" || operation.repeat === "decision";
-    const writer = operation.method === "GET" ? allowed : new RepeatAwareMember(allowed, services.member, !proposes);
-    const store = this.#storeFor(operation, request, writer);
-    store.nameCaller = () => callerNameOf(caller, request);
-    const member = proposes ? writer : allowed;
-    const context = { store: operation.group.wrapStore?.(store, services.host) ?? store, host: services.host };
-    return new CheckedCall({
-      params,
-      query,
-      headers,
-      body,
-      request,
-      caller,
-      permissionsKey,
-      member,
-      store,
-      once: undefined,
-      context,
-      services,
+    return andThen(forwarded ?? resolveCaller(this.#services, request), (resolved) => {
+      const head = this.#headOf(fields, request, resolved);
+      if (!isLong) return run(this.#callOf(head, fields.body(request)));
+      const read = (): Promise<unknown> => scheduleSteps(scheduler, Infinity, fields.longBody(request, maxRequestBytes), true);
+      const use = async (body: unknown): Promise<ApiReply> => run(this.#callOf(head, body));
+      if (memoryLimits === undefined) return read().then(use);
+      return scheduleSteps(scheduler, 1, isDense(request.body), true).then((isSo) =>
+        isSo ? memoryLimits.handleDense(read, use, after) : read().then(use),
+      );
     });
   }
 
-  *#longBodyOf({ body: schema, inSteps, group }: Operation, { body }: ApiRequest): Steps<unknown> {
-    const json = yield* parseJsonInSteps(body, "body", group.userMembers);
-    yield;
-    if (inSteps === undefined) return checkedBody(schema as z.ZodType, json, body.length);
-    yield* checkTxnsSize(json, body.length, this.#services.maxRequestBytes);
-    yield* limitFields(json);
-    return yield* inSteps(json);
+  #headOf(fields: RequestFields, request: ApiRequest, { caller, author, permissionsKey, member: allowed }: ResolvedCaller): CallHead {
+    const { operation } = fields;
+    const params = fields.params(request);
+    const query = fields.query(request);
+    const headers = fields.headers(request);
+    // Only the read barrier can tell whether a member that is behind its reader lags, or has lost its data.
+    const readsLocally = fields.readsLocally && positionOf(request, query) <= this.#services.member.store.revision;
+    const usable = this.#services.member.isLeaderless === true ? withoutWaiting(allowed) : allowed;
+    const member = readsLocally ? withReadConsistency(usable, request) : usable;
+    return { operation, params, query, headers, request, member, caller, author, permissionsKey };
+  }
+
+  #callOf(head: CallHead, body: unknown): CheckedCall {
+    const { operation, request, caller, member } = head;
+    const isCommand = operation.repeat === "command" || operation.repeat === "decision";
+    const writer = operation.method === "GET" ? member : new RepeatAwareMember(member, this.#services.member, !isCommand);
+    const store = this.#storeFor(operation, request, writer);
+    store.nameCaller = () => callerNameOf(caller, request);
+    return new CheckedCall(head, body, isCommand ? writer : member, store, this.#services);
+  }
+
+  #run(call: CheckedCall): Eventually<ApiReply> {
+    const { operation, request } = call;
+    const { member } = this.#services;
+    if (member.isLeaderless === true && alwaysNeedsLeader(operation, request) && !passesOnRenewal(operation, member)) throw errNoLeader();
+    const behind = this.#catchUp(request);
+    return behind === undefined ? this.#runWhereDue(call) : behind.then(() => this.#runWhereDue(call));
+  }
+
+  #runWhereDue(call: CheckedCall): Eventually<ApiReply> {
+    const key = idempotencyKeyOf(call.request);
+    if (call.request instanceof ForwardedRequest) call.request.isAccepted = true;
+    if (!isForLeader(call)) return this.#deduplicator.handle(call, key);
+    return forwardToLeader(call).then((reply) => reply ?? this.#deduplicator.handle(call, key));
+  }
+
+  /** @param call undefined if the request has not passed validation */
+  #problemReply(error: unknown, request: ApiRequest, call: CheckedCall | undefined): ApiReply {
+    call?.member.audit?.refused(error);
+    const explained = call === undefined ? error : withMissingGrant(call.withOutcome(error), call, call.operation);
+    const known = isQuorateError(explained) ? explained : undefined;
+    if (known === undefined) this.#services.onInternalError(error, request.source);
+    return problemReply(withCredentialsDetail(known ?? errInternal(), request));
+  }
+
+  /** Adds the headers that every reply has. For a forwarded request, the follower does that. */
+  #complete(reply: ApiReply, request: ApiRequest, variesByAccept = false): ApiReply {
+    if (request instanceof ForwardedRequest) return reply;
+    const { member, host, isDurable } = this.#services;
+    const headers = timeHeaders(host);
+    headers[REVISION] = String(member.store.revision);
+    headers["cache-control"] = "no-store";
+    for (const name in reply.headers) headers[name] = reply.headers[name]!;
+    if (variesByAccept) headers["vary"] = "accept";
+    if (member.hasPeers) headers[FAILOVER] = "true";
+    else if (isDurable === true) headers[REPEATS] = "true";
+    if (request.serveSubrequest !== undefined) headers[CALLS] = "true";
+    if (headers["cache-control"] !== "no-store") headers["vary"] = "vary" in headers ? `${headers["vary"]}, ${VARY}` : VARY;
+    if (request.method !== "HEAD" || typeof reply.body !== "string") return { ...reply, headers };
+    if (reply.status !== 204 && reply.status !== 304) headers["content-length"] = String(reply.body.length);
+    return { ...reply, headers, body: EMPTY };
   }
 
   /**
@@ -252,28 +217,20 @@ export class Dispatcher {
   /**
    * Ensures that a client that reads from several members never sees an older state: a member that is behind catches up, or refuses the
    * request.
+   * @returns undefined if there is nothing to wait for
    */
-  async #catchUp(request: ApiRequest): Promise<void> {
-    const text = request.header("quorate-min-revision");
-    if (text === undefined) return;
-    if (!/^\d{1,16}$/.test(text))
-      throw errBadField("quorate-min-revision", "quorate-min-revision: must be a revision, which is a whole number");
+  #catchUp(request: ApiRequest): Promise<void> | undefined {
+    const text = request.header(MIN_REVISION);
+    if (text === undefined) return undefined;
+    if (!/^\d{1,16}$/.test(text)) throw errBadField(MIN_REVISION, `${MIN_REVISION}: must be a revision, which is a whole number`);
     const { member } = this.#services;
-    const wanted = Number(text);
-    if (member.store.revision >= wanted) return;
-    if (isLeaderless(member)) throw errNoLeader();
-    await member.readBarrier();
-    if (member.store.revision >= wanted) return;
-    const details = { revision: member.store.revision, minRevision: wanted };
-    throw errBehind(details);
+    const minRevision = Number(text);
+    if (member.store.revision >= minRevision) return undefined;
+    if (member.isLeaderless === true) throw errNoLeader();
+    return Promise.resolve(member.readBarrier()).then(() => {
+      if (member.store.revision < minRevision) throw errBehind({ revision: member.store.revision, minRevision });
+    });
   }
-}
-
-const METHODS = ["GET", "PUT", "POST", "PATCH", "DELETE", "HEAD"];
-
-/** What a stream acquires belongs to its connection, so each delivery needs its own, whatever its idempotency key. */
-function isStream({ hasEvents }: Entry, { query, request }: Head): boolean {
-  return (query as { readonly hold?: string }).hold !== undefined || (hasEvents && wantsEvents(request));
 }
 
 /** The revision after which a reader continues; 0 if it names none. */
@@ -281,126 +238,12 @@ function positionOf(request: ApiRequest, { after }: { readonly after?: unknown }
   return lastEventId(request) ?? (typeof after === "number" ? after : 0);
 }
 
-/** Returns the checked query of a request. @throws QuorateError badField */
-export function checkedQuery(entry: Entry, request: ApiRequest): object {
-  return check(entry.operation.query, queryOf(entry, request.query), "query");
-}
-
 /** Builds a router for operations. It holds no state of a store, so all stores can share it. */
-export function routerOf(operations: readonly LazyOperation[]): Router<() => Entry> {
-  const router = new Router<() => Entry>();
+export function routerOf(operations: readonly LazyOperation[]): Router<() => RequestFields> {
+  const router = new Router<() => RequestFields>();
   for (const { method, path, build } of operations) {
-    let entry: Entry | undefined;
-    router.add(method, path, () => (entry ??= entryOf(build())));
+    let fields: RequestFields | undefined;
+    router.add(method, path, () => (fields ??= new RequestFields(build())));
   }
   return router;
-}
-
-/** Precomputes what the dispatcher needs for each request to an operation. */
-export function entryOf(operation: Operation): Entry {
-  const fields = Object.entries({ ...operation.params?.shape, ...operation.query?.shape });
-  return {
-    operation,
-    params: operation.path.split("/").flatMap((segment, start) => {
-      const [, name, star] = /^\{(\w+)(\*?)\}$/.exec(segment) ?? [];
-      return name === undefined ? [] : [{ name, start, end: star === "*" ? undefined : start + 1 }];
-    }),
-    bytes: new Set(fields.filter(([, field]) => (field as z.ZodType).meta()?.["bytes"] === true).map(([name]) => name)),
-    readsLocally: hasSerializable(operation),
-    hasEvents: Object.values(operation.replies).some(({ events }) => events !== undefined),
-  };
-}
-
-function paramsOf({ bytes, params }: Entry, path: string): Record<string, string> {
-  const segments = path.split("/");
-  const found: Record<string, string> = {};
-  for (const { name, start, end } of params) {
-    const read = bytes.has(name) ? decodeBytes : decodeSegment;
-    found[name] = read(segments.slice(start, end).join("/"), name);
-  }
-  return found;
-}
-
-/** No text begins with the byte 0xFF. It marks the names `.` and `..`, which URLs drop from a path otherwise. */
-function decodeSegment(text: string, field: string): string {
-  return decode(text.replace(/^%FF(?=\.|%2E)/i, ""), field);
-}
-
-function decode(text: string, field: string): string {
-  return utf8Decode(decodeBytes(text, field));
-}
-
-function queryOf({ bytes, readsLocally }: Entry, query: string): Record<string, string | string[]> {
-  const found: Record<string, string | string[]> = {};
-  for (const part of query === "" ? [] : query.split("&")) {
-    const equals = part.indexOf("=");
-    const [name, value] = equals < 0 ? [part, ""] : [part.slice(0, equals), part.slice(equals + 1)];
-    const key = decode(name, "query");
-    if (key === "token" || key === "") continue; // credentials
-    if (key === SERIALIZABLE && readsLocally) continue;
-    const plain = value.replaceAll("+", "%20");
-    const text = bytes.has(key) ? decodeBytes(plain, key) : decode(plain, key);
-    const before = found[key];
-    if (Array.isArray(before)) before.push(text);
-    else found[key] = before === undefined ? text : [before, text];
-  }
-  return found;
-}
-
-function headersOf({ headers }: Operation, request: ApiRequest): Record<string, string> {
-  const found: Record<string, string> = {};
-  for (const name of Object.keys(headers?.shape ?? {})) {
-    const value = request.header(name);
-    if (value !== undefined) found[name] = value;
-  }
-  return found;
-}
-
-/** Bodies up to these sizes are validated within a few milliseconds, whatever they contain. */
-const SHORT_TXN_BYTES = 1_024;
-const SHORT_BODY_BYTES = 64 * 1_024;
-
-/** The size of the largest body that is validated without yielding. */
-function shortBytesOf({ body, inSteps }: Operation, maxRequestBytes: number): number {
-  if (inSteps !== undefined) return Math.min(SHORT_TXN_BYTES, maxRequestBytes);
-  return body === undefined || body === BYTES ? Infinity : SHORT_BODY_BYTES;
-}
-
-function bodyOf({ body, fastParse, group }: Operation, request: ApiRequest): unknown {
-  if (body === BYTES) return request.body;
-  if (body === undefined) {
-    if (request.body !== EMPTY) throw errBadField("body", "body: must be empty for this request");
-    return undefined;
-  }
-  const json = parseJson(request.body, "body", group.userMembers);
-  // OpenAPI Generator's Go client sends `null` if an optional body is not set.
-  if (json === null && !body.safeParse(null).success && body.safeParse(undefined).success) return body.parse(undefined);
-  return fastParse?.(json) ?? checkedBody(body, json, request.body.length);
-}
-
-function checkedBody(schema: z.ZodType, json: unknown, bytes: number): unknown {
-  limitLists(schema, json, bytes);
-  const result = schema.safeParse(json, FIELD_MESSAGES);
-  if (!result.success) throw badField(result.error, "body");
-  return result.data;
-}
-
-/** Checks the fields against the schema. @throws QuorateError badField for the first invalid field */
-function check(schema: z.ZodObject | undefined, fields: Readonly<Record<string, unknown>>, location: "path" | "query" | "header"): object {
-  if (schema === undefined) {
-    const [name] = Object.keys(fields);
-    if (name !== undefined) throw errBadField(name, `${name}: is not a parameter of this request, which has none`);
-    return {};
-  }
-  const result = schema.safeParse(fields, FIELD_MESSAGES);
-  if (result.success) return result.data;
-  const [issue] = result.error.issues;
-  if (issue?.code === "unrecognized_keys") {
-    const [name] = issue.keys;
-    throw errBadField(name!, `${name}: is not a parameter of this request; the parameters are ${Object.keys(schema.shape).join(", ")}`);
-  }
-  const name = String(issue?.path[0]);
-  const isList = (schema.shape[name] as z.ZodType | undefined)?.meta()?.["type"] === "array";
-  if (location === "query" && Array.isArray(fields[name]) && !isList) throw errBadField(name, `${name}: must be given once`);
-  throw badField(result.error, location);
 }

@@ -30,11 +30,11 @@ export class GuardedStore extends MemberStore {
   }
 
   /** @throws QuorateError staleHolder */
-  override async txn(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
-    if (isReadOnly(request)) return super.txn(request, options);
+  override async transact(request: TxnRequest, options?: MemberTxnOptions): Promise<TxnResult & AsOf> {
+    if (isReadOnly(request)) return super.transact(request, options);
     const { compares, failureReads, errorFor } = this.#conditions;
     const guarded = txnOf(compares, [{ op: "txn", ...request }], failureReads);
-    const { succeeded: isHeld, responses, revision } = await super.txn(guarded, options);
+    const { succeeded: isHeld, responses, revision } = await super.transact(guarded, options);
     if (isHeld) return { ...(responses[0] as TxnResult), revision };
     const duplicate = await this.#resultIfDuplicate(request, options);
     if (duplicate === undefined) throw errorFor(responses);
@@ -52,7 +52,7 @@ export class GuardedStore extends MemberStore {
     const recordIsAbsent = request.compare.filter(checksDedupRecord);
     const lookup = txnOf(recordIsAbsent, [], request.failure);
     if (recordIsAbsent.length === 0 || !isReadOnly(lookup)) return undefined;
-    const result = await super.txn(lookup, options);
+    const result = await super.transact(lookup, options);
     const hasRecord = !result.succeeded;
     return hasRecord ? result : undefined;
   }

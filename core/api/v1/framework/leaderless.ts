@@ -12,16 +12,9 @@ import type { Operation } from "./operation.ts";
 /** Operations that use POST, but write nothing. */
 const READS_WITH_POST: ReadonlySet<string> = new Set(["/v1/tokens", "/v3/discovery:endpoints"]);
 
-/** Whether `Member.onLeaderless` is due now. */
-export function isLeaderless(member: Member): boolean {
-  let isDue = false;
-  member.onLeaderless?.(() => (isDue = true))();
-  return isDue;
-}
-
 /** Whether this member cannot apply writes, but has a leader to which it can leave a renewal. Its client may know no other member. */
 export function passesOnRenewal({ isRenewal = false }: Operation, member: Member): boolean {
-  if (!isRenewal || !isLeaderless(member)) return false;
+  if (!isRenewal || member.isLeaderless !== true) return false;
   const { isStalled = false, leaderId } = member.status();
   return isStalled && leaderId !== "0";
 }

@@ -55,9 +55,10 @@ const GRANTS_MAX = 8;
  * Adds the missing grants to the message of a plain "permission denied", and the first of them as `grant`.
  * @returns the same error if it is another one, or if no grant explains it
  */
-export function withMissingGrant(error: unknown, call: RefusedCall, refused: Operation | TxnRequest): unknown {
+export function withMissingGrant(error: unknown, call: RefusedCall, given: Operation | TxnRequest): unknown {
   if (!isReason(error, "permissionDenied") || error.message !== errPermissionDenied().message || !call.caller.user) return error;
   try {
+    const refused = "path" in given && given.path === "/v1/txn" ? (call.body as TxnRequest) : given;
     const isRoute = "path" in refused;
     const own = isRoute ? routeRequirements(refused, call) : txnRequirements(refused);
     let missing = missingGrants(call, [...own, ...headerRequirements(call)]);

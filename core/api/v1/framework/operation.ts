@@ -27,11 +27,7 @@ import type { ApiReply, ApiRequest } from "../../http/exchange.ts";
 import type { MemberStore } from "../../../local-store/member-store.ts";
 import type { Steps } from "../../../flow/steps.ts";
 import type { OperationGroup } from "./operation-group.ts";
-import { wantsEvents } from "./waiting.ts";
 import type { ClientInput, ClientOutput, RouteTypes } from "./hono-schema.ts";
-import { reportPartialWrites } from "./partial-writes.ts";
-import { requireLeader } from "./require-leader.ts";
-import { untilRevoked } from "./until-revoked.ts";
 import type { V1Services } from "./services.ts";
 import type { CommandSession } from "../../../store/command.ts";
 
@@ -139,7 +135,10 @@ export interface Call<P = unknown, Q = unknown, H = unknown, B = unknown> extend
   /** From `Idempotency-Key`: a repeated write in the same session has no second effect. */
   readonly once: CommandSession | undefined;
   readonly context: RecipeContext;
-  /** Fires if the client disconnects before the reply begins. In a long poll, also if the member stops or has no leader. */
+  /**
+   * Fires if the client disconnects before the reply begins. In a long poll, also if its token is revoked, or the member stops or has no
+   * leader. It is created on first use, so a frequent call should read it only when it has to wait.
+   */
   readonly signal: AbortSignal;
   readonly services: V1Services;
 }
@@ -153,6 +152,8 @@ export type Operation = Omit<
   readonly path: string;
   readonly runsAtLeader?: (call: never) => boolean;
   readonly repeat: RepeatPolicy;
+  /** Whether one of its replies can be a stream of events. */
+  readonly hasEvents: boolean;
   readonly replay: ((call: Call, recorded: RecordedWrite) => Promise<ApiReply> | ApiReply) | undefined;
   readonly handle: (call: Call) => Promise<ApiReply> | ApiReply;
 };
@@ -195,18 +196,8 @@ function buildOperation<P extends z.ZodObject, Q extends z.ZodObject, H extends 
 ): Operation {
   const query = spec.query?.strict();
   const hasEvents = Object.values<ReplyDoc>(spec.replies).some(({ events }) => events !== undefined);
-  const handlePoll: typeof spec.handle = (call) => {
-    const { wait = 0 } = call.query as { readonly wait?: number };
-    // A stream reports the missing leader as its last event.
-    return wait > 0 && !(hasEvents && wantsEvents(call.request)) ? requireLeader(call, spec.handle) : spec.handle(call);
-  };
-  const waits = query !== undefined && "wait" in query.shape;
-  const handle = waits || hasEvents ? untilRevoked(waits ? handlePoll : spec.handle) : spec.handle;
   const repeat = spec.repeat ?? (method === "GET" ? "none" : "reply");
   // The casts are safe: the fields are validated with the schemas that define the handler's types.
-  const handlers = {
-    handle: (method === "GET" ? handle : reportPartialWrites(handle)) as Operation["handle"],
-    replay: spec.replay as Operation["replay"],
-  };
-  return { ...spec, method, path, repeat, ...handlers, ...(query === undefined ? {} : { query }) };
+  const handlers = { handle: spec.handle as Operation["handle"], replay: spec.replay as Operation["replay"] };
+  return { ...spec, method, path, repeat, hasEvents, ...handlers, ...(query === undefined ? {} : { query }) };
 }

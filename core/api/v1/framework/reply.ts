@@ -26,24 +26,21 @@ export const CALLS = "quorate-calls";
 type Headers = Readonly<Record<string, string>>;
 
 /** Creates a JSON reply. @param revision default: that of the store when the reply is sent */
-export function json(status: number, value: unknown, revision?: number, headers: Headers = {}): ApiReply {
-  return {
-    status,
-    headers: { "content-type": "application/json", ...asOf(revision), ...headers },
-    body: utf8Encode(`${stringify(value)}\n`),
-  };
+export function json(status: number, value: unknown, revision?: number, headers?: Headers): ApiReply {
+  return bytes(status, utf8Encode(`${stringify(value)}\n`), "application/json", revision, headers);
 }
 
-export function bytes(status: number, body: Bytes, contentType: string, revision?: number, headers: Headers = {}): ApiReply {
-  return { status, headers: { "content-type": contentType, ...asOf(revision), ...headers }, body };
+export function bytes(status: number, body: Bytes, contentType: string, revision?: number, headers?: Headers): ApiReply {
+  return { status, headers: withHeaders({ "content-type": contentType }, revision, headers), body };
 }
 
-export function empty(status: number, revision?: number, headers: Headers = {}): ApiReply {
-  return { status, headers: { ...asOf(revision), ...headers }, body: EMPTY };
+export function empty(status: number, revision?: number, headers?: Headers): ApiReply {
+  return { status, headers: withHeaders({}, revision, headers), body: EMPTY };
 }
 
-function asOf(revision: number | undefined): Headers {
-  return revision === undefined ? {} : { [REVISION]: String(revision) };
+function withHeaders(all: Record<string, string>, revision: number | undefined, more: Headers | undefined): Headers {
+  if (revision !== undefined) all[REVISION] = String(revision);
+  return more === undefined ? all : Object.assign(all, more);
 }
 
 /** The ETag of a revision. */

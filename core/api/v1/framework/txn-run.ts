@@ -7,6 +7,7 @@
  * Levels that a request does not need are left out.
  */
 import { errQueueFull, isReason } from "../../../errors.ts";
+import { type Eventually, andThen } from "../../../flow/eventually.ts";
 import type { AsOf, RecipeContext } from "../../../recipes/client-port.ts";
 import { type QueueCapacity, forgetBound, queueCapacity, whenAdding } from "../../../recipes/queues/queue-bound.ts";
 import { afterEnqueue, isOrderedByClock, prepareEnqueue } from "../../../recipes/queues/queue-add.ts";
@@ -15,6 +16,9 @@ import { type EventPlan, forgetRetention, planEvent, trimEvents } from "../../..
 import { forgetSharedLease, sharedLeaseId } from "../../../recipes/session/shared-lease.ts";
 import { oneKey, readOf, txnOf } from "../../../recipes/requests.ts";
 import type { Compare, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
+import { FEW_KEYS } from "../../../store/mvcc/read-budget.ts";
+import { isReadOnly, operationsIn } from "../../../store/mvcc/transaction.ts";
+import { hasRanges } from "../../../store/mvcc/txn-cost.ts";
 import type { Conditions } from "./conditions.ts";
 import type { Call } from "./operation.ts";
 import { hasTtl, withLeases } from "./txn-leases.ts";
@@ -26,10 +30,8 @@ type TxnCall = Pick<Call, "store" | "context" | "services" | "signal">;
 export interface RunOptions {
   readonly serializable?: boolean;
   readonly session?: Call["once"];
-  /** Those of the headers, if there are any. */
+  /** Those of the headers. */
   readonly conditions?: Conditions | undefined;
-  /** Lets the transaction complete if its client disconnects, which saves the cost of an `AbortSignal`. */
-  readonly ignoresHangUp?: boolean;
 }
 
 /** Whether `runTxn` makes other requests to the store before it proposes the transaction. */
@@ -41,7 +43,7 @@ export function needsPreparation(request: TxnRequest): boolean {
  * Runs a transaction. Its branches may have more responses than operations, and long lists of keys stay lazy.
  * @throws QuorateError `queueFull`; the error of a condition that is not met
  */
-export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions): Promise<TxnResult & AsOf> {
+export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions): Eventually<TxnResult & AsOf> {
   // A message is only acknowledged together with `success`, because `failure` means that its effect did not happen.
   const beside = options.conditions?.beside ?? [];
   const whole = beside.length === 0 ? request : { ...request, success: [...request.success, ...beside] };
@@ -49,20 +51,17 @@ export function runTxn(call: TxnCall, request: TxnRequest, options: RunOptions):
 }
 
 /** The conditions are a level of their own, so that a failed guard is an error and does not run `failure`. */
-async function submit(
-  call: TxnCall,
-  given: TxnRequest,
-  { conditions, serializable = false, session, ignoresHangUp = false }: RunOptions,
-): Promise<TxnResult & AsOf> {
-  const { store } = call;
-  const signal = ignoresHangUp ? undefined : call.signal;
+function submit(call: TxnCall, given: TxnRequest, { conditions, serializable = false, session }: RunOptions): Eventually<TxnResult & AsOf> {
   const request = hasTtl(given) ? withLeases(call, given) : given;
-  const options = { signal, serializable, session, leavesLazy: true };
-  if (conditions === undefined) return store.txn(request, options);
+  // Only a read of many keys can be cancelled to any effect: a proposed write completes anyway.
+  const isLongRead = isReadOnly(request) && (hasRanges(request) || operationsIn(request) > FEW_KEYS);
+  const options = { signal: isLongRead ? call.signal : undefined, serializable, session, leavesLazy: true };
+  if (conditions === undefined || conditions.compares.length === 0) return call.store.transact(request, options);
   const around = txnOf(conditions.compares, [{ op: "txn", ...request }], conditions.failureReads);
-  const { succeeded, responses, revision } = await store.txn(around, options);
-  if (!succeeded) throw conditions.errorFor(responses);
-  return { ...(responses[0] as TxnResult), revision };
+  return andThen(call.store.transact(around, options), ({ succeeded, responses, revision }) => {
+    if (!succeeded) throw conditions.errorFor(responses);
+    return { ...(responses[0] as TxnResult), revision };
+  });
 }
 
 async function runWithMessages(call: TxnCall, request: TxnRequest, options: RunOptions): Promise<TxnResult & AsOf> {

@@ -2,6 +2,7 @@
 import { type Bytes, fromUint8Array, toUint8Array } from "../../../bytes/bytes.ts";
 import { utf8Encode } from "../../../bytes/utf8.ts";
 import { errBadField, isQuorateError } from "../../../errors.ts";
+import type { Eventually } from "../../../flow/eventually.ts";
 import { REQUEST_ID_PREFIX } from "../../../recipes/request-id.ts";
 import type { LeaseId, CommandSession } from "../../../store/command.ts";
 import { unsharedLeaseId } from "../../../store/lease/shared-lease-ids.ts";
@@ -66,8 +67,11 @@ function toSequence(digest: Bytes): number {
  * with the same key. Hashing keeps the name of the session within its limits, whatever key the client chooses.
  * @param includesHeaders false covers only the method, the URL and the body, which is enough for a random key
  */
-export async function commandSession(call: Fingerprinted, caller: Caller, key: string, includesHeaders: boolean): Promise<CommandSession> {
-  if (isRequestId(key)) return requestSession(call.request, caller, key);
+export function commandSession(call: Fingerprinted, caller: Caller, key: string, includesHeaders: boolean): Eventually<CommandSession> {
+  return isRequestId(key) ? requestSession(call.request, caller, key) : ownKeySession(call, caller, key, includesHeaders);
+}
+
+async function ownKeySession(call: Fingerprinted, caller: Caller, key: string, includesHeaders: boolean): Promise<CommandSession> {
   const nameSession = async (sender: string): Promise<string> => ONE_COMMAND + btoa(await sha256(utf8Encode(`${sender}\n${key}`)));
   const [digest, client] = await Promise.all([
     includesHeaders ? fingerprint(call) : sha256(contentOf(call.request)),
@@ -93,16 +97,16 @@ function isRecorded(store: StoreView, session: CommandSession): boolean {
  * The session under which a reply is recorded. Replays skip permission checks, so only the same request of the same
  * sender finds it. A different request with the key is independent.
  */
-export async function replySession(call: Fingerprinted, caller: Caller, key: string): Promise<CommandSession> {
+export function replySession(call: Fingerprinted, caller: Caller, key: string): Eventually<CommandSession> {
   if (isRequestId(key)) return requestSession(call.request, caller, key);
-  return { client: ONE_COMMAND + btoa(await fingerprint(call, senderOf(caller), key)), sequence: 1 };
+  return fingerprint(call, senderOf(caller), key).then((digest) => ({ client: ONE_COMMAND + btoa(digest), sequence: 1 }));
 }
 
 /** Nearly every write of a client takes this path. A request ID is random and used once, so fast checksums without headers are enough. */
 function requestSession({ method, path, query, body }: ApiRequest, { user }: Caller, key: string): CommandSession {
   const id = key.slice(REQUEST_ID_PREFIX.length);
   // A client that continues a long poll at another member asks only for the remaining time.
-  const request = { method, path, query: query.replace(/(^|&)wait=[^&]*/, "").replace(/^&/, ""), body };
+  const request = { method, path, query: query && query.replace(/(^|&)wait=[^&]*/, "").replace(/^&/, ""), body };
   return { client: `${ONE_REQUEST}${id}:${checksum(utf8Encode(user ?? "")).toString(16)}`, sequence: 1 + checksum(contentOf(request)) };
 }
 
@@ -115,7 +119,7 @@ export function leaseOfSession({ client, sequence }: CommandSession): LeaseId {
 }
 
 function contentOf({ method, path, query, body }: Pick<ApiRequest, "method" | "path" | "query" | "body">): Bytes {
-  return [method, path, queryWithoutToken(query), body].join("\n") as Bytes;
+  return `${method}\n${path}\n${queryWithoutToken(query)}\n${body}` as Bytes;
 }
 
 function checksum(bytes: Bytes): number {

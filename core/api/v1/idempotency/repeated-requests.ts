@@ -12,6 +12,7 @@
 import { type Bytes, EMPTY, ascii } from "../../../bytes/bytes.ts";
 import { utf8Decode, utf8Encode } from "../../../bytes/utf8.ts";
 import { errRequestRepeated, errSessionLost, errTimeout, isQuorateError, isReason } from "../../../errors.ts";
+import type { Eventually } from "../../../flow/eventually.ts";
 import { overlay } from "../../../overlay.ts";
 import type { Store } from "../../../recipes/client-port.ts";
 import { afterWrite, isTransient, isUnknown } from "../../../recipes/retry.ts";
@@ -20,7 +21,8 @@ import { isStoreFull } from "../../../replica/space/capacity.ts";
 import type { RequestResult, CommandSession } from "../../../store/command.ts";
 import { formatOutcome, isRequestSession } from "../../../store/sessions.ts";
 import type { ApiReply } from "../../http/exchange.ts";
-import type { Call, Operation, RepeatPolicy } from "../framework/operation.ts";
+import type { CheckedCall } from "../framework/checked-call.ts";
+import type { Operation, RepeatPolicy } from "../framework/operation.ts";
 import { problemOf, problemReply } from "../../http/problem.ts";
 import { json } from "../framework/reply.ts";
 import type { V1Services } from "../framework/services.ts";
@@ -31,9 +33,9 @@ export interface Delivery {
   readonly policy: RepeatPolicy;
   /** How long the handler may wait for other clients. */
   readonly waitMs: number;
-  readonly call: Call;
+  readonly call: CheckedCall;
   /** Runs the handler. @param waitMs what is left of that time */
-  readonly run: (waitMs: number) => Promise<ApiReply>;
+  readonly run: (waitMs: number) => Eventually<ApiReply>;
   readonly replay?: Operation["replay"];
   readonly codec?: Operation["replyCodec"];
 }
@@ -189,7 +191,7 @@ export class RepeatedRequests {
     const { host } = this.#services;
     const startMs = host.monotonicMs();
     for (let pollMs = POLL_MS_MIN, checkedMs = startMs; ; pollMs = Math.min(2 * pollMs, POLL_MS_MAX)) {
-      await host.sleep(pollMs, call.signal);
+      await host.sleep(pollMs, call.hangUp);
       let isOver = host.monotonicMs() - startMs >= waitMs + REPLY_WAIT_MS;
       if (!isOver && host.monotonicMs() - checkedMs >= LIVENESS_MS) {
         isOver = !(await this.#mayBeRunning(claim.text));
@@ -222,7 +224,8 @@ export class RepeatedRequests {
     const lasts = key === undefined ? store.lease(lease) !== undefined : store.range(readOf(oneKey(utf8Encode(key)))).count > 0;
     if (!lasts) throw errEnded();
     call.context.store = withoutNewLeases(call.context.store);
-    return run(waitMs);
+    // Without a wait, the handler would only try, and refuse without removing the entry of the first delivery.
+    return run(Math.max(1, waitMs));
   }
 
   async #runAndRecord(delivery: Delivery, claim: Bytes): Promise<ApiReply> {
@@ -239,7 +242,8 @@ export class RepeatedRequests {
     try {
       const reply = await run(waitMs);
       return { reply, mayRunAgain, final: reply };
-    } catch (error) {
+    } catch (thrown) {
+      const error = call.withOutcome(thrown);
       let final: ApiReply | undefined;
       const hasNoEffect = isQuorateError(error) && problemOf(error).outcome === "none";
       // A refusal after some of the writes is final too, so that a delayed copy does not make the others.

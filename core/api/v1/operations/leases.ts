@@ -37,20 +37,20 @@ const grant = operation("POST", "/v1/leases", () => ({
   body: z.strictObject({ id: leaseParam.optional(), ttl: durationField }),
   replies: { 201: { description: "The lease is created.", schema: leaseOut } },
   replay: ({ body }, { note }) => granted(note, body.ttl),
-  handle: async ({ body: { id, ttl }, context, store, signal }) => {
+  handle: async ({ body: { id, ttl }, context, store }) => {
     const seconds = Math.ceil(ttl / 1_000);
     if (seconds < 1) throw errBadField("ttl", "ttl: must be at least 1s");
     const lease = id ?? randomLease(context);
     if (context.recorder !== undefined) {
       const grants = [{ id: lease, ttlSeconds: Math.max(seconds, store.minLeaseTtlSeconds) }];
       try {
-        await store.txn(txnOf([], [extrasOp({ grants }), ...recordOps(context, ascii(lease))]), { signal });
+        await store.txn(txnOf([], [extrasOp({ grants }), ...recordOps(context, ascii(lease))]));
         return granted(lease, ttl);
       } catch (error) {
         if (!isReason(error, "leaseExists")) throw error;
       }
     }
-    await store.grant(lease, seconds, { signal });
+    await store.grant(lease, seconds);
     return granted(lease, ttl);
   },
 }));
@@ -67,10 +67,14 @@ const renew = operation("PUT", "/v1/leases/{lease}", () => ({
   params,
   headers: guardHeader,
   replies: { 200: { description: "The lease is renewed.", schema: leaseOut } },
-  handle: async ({ params: { lease }, headers, store, context, signal }) => {
+  handle: async (call) => {
+    const { params, headers, store, member, context, services } = call;
+    const { lease } = params;
     const { compares } = conditionsOf(headers, EMPTY, () => timestampMs(context.host));
-    if (compares.length > 0 && !(await store.txn(txnOf(compares, []), { signal })).succeeded) throw errStaleHolder();
-    return json(200, { lease, ttl: await store.keepAlive(lease, { signal }) });
+    if (compares.length > 0 && !(await store.txn(txnOf(compares, []))).succeeded) throw errStaleHolder();
+    // A follower may have to wait for a leader, and must not renew for a client that has left by then.
+    const signal = services.member.forwarding?.isFollower() === true ? call.signal : undefined;
+    return json(200, { lease, ttl: await member.keepAlive(lease, signal) });
   },
 }));
 
@@ -115,16 +119,17 @@ const revoke = operation("DELETE", "/v1/leases/{lease}", () => ({
   replies: { 204: { description: "The lease is revoked." } },
   replay: () => empty(204),
   handle: async (call) => {
-    const { params, headers, store, context, signal } = call;
+    const { params, headers, store, context } = call;
     const { compares } = conditionsOf(headers, EMPTY, () => timestampMs(context.host));
     // A transaction cannot revoke a TTL of v2.
     if (context.recorder !== undefined && !mayBeInternalId(params.lease)) {
-      const write = (revocation: readonly Operation[]) => store.txn(txnOf(compares, [...revocation, ...recordOps(context)]), { signal });
+      const write = (revocation: readonly Operation[]) => store.txn(txnOf(compares, [...revocation, ...recordOps(context)]));
       const direct = compares.length === 0 ? undefined : await releaseOnlyHold(context, params.lease, () => true, write);
       const { succeeded } = direct?.result ?? (await write([extrasOp({ revokes: [params.lease] })]));
       if (succeeded) return empty(204);
       throw errStaleHolder(await endOf(call, params.lease, compares[0]!));
     }
+    const { signal } = call;
     await context.recorder?.claim();
     if (compares.length > 0) {
       const { succeeded } = await store.txn(txnOf(compares, []), { signal });

@@ -2,7 +2,9 @@
 import * as z from "zod";
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { errBadField, isQuorateError } from "../../../errors.ts";
-import type { KeyList, Operation, TxnRequest } from "../../../store/command.ts";
+import { type Eventually, andThen } from "../../../flow/eventually.ts";
+import type { AsOf } from "../../../recipes/client-port.ts";
+import type { KeyList, Operation, TxnRequest, TxnResult } from "../../../store/command.ts";
 import { hasLazyList, listsOf, prepareAll, replacedBy } from "../../../store/long-result.ts";
 import { LIGHT_KEYS } from "../../../replica/heavy-writes.ts";
 import type { Member } from "../../../replica/member.ts";
@@ -56,24 +58,26 @@ const txn = operation("POST", "/v1/txn", () => ({
       schema: txnOut.extend({ released: z.boolean().optional().describe("With `release`: whether the lock was released.") }),
     },
   },
-  handle: async (call) => {
-    const { serializable, release } = call.query;
-    if (serializable && (release || !isReadOnly(call.body)))
+  handle: (call) => {
+    const { query, headers, body, once: session, context } = call;
+    const { serializable, release } = query;
+    if (serializable && (release || !isReadOnly(body)))
       throw errBadField("serializable", "serializable: is only supported for transactions that only read");
-    const conditions = conditionsOf(call.headers, EMPTY, () => timestampMs(call.context.host));
-    const options = {
-      serializable,
-      session: call.once,
-      conditions: conditions.compares.length === 0 ? undefined : conditions,
-      ignoresHangUp: isBrief(call.services.member, call.body),
-    };
-    const lists: KeyList[] = [];
-    const runWith = (more: readonly Operation[]) =>
-      run(call, call.body, { ...options, conditions: { ...conditions, beside: [...conditions.beside, ...more] } }, lists);
-    const done = await (release ? runAndRelease(call, runWith) : run(call, call.body, options, lists));
-    return replyWith(call, done, lists, done.revision);
+    const conditions = conditionsOf(headers, EMPTY, () => timestampMs(context.host));
+    if (!release) return andThen(runTxn(call, body, { serializable, session, conditions }), (result) => txnReply(call, result));
+    const runWith = async (more: readonly Operation[]) =>
+      runTxn(call, body, { session, conditions: { ...conditions, beside: [...conditions.beside, ...more] } });
+    return runAndRelease(call, runWith).then((result) => txnReply(call, result, result.succeeded));
   },
 }));
+
+function txnReply(call: Call<unknown, unknown, unknown, TxnRequest>, result: TxnResult & AsOf, released?: boolean): Eventually<ApiReply> {
+  const { succeeded, results } = txnToJson(result, call.body);
+  const { revision } = result;
+  return replyWith(call, { succeeded, results, revision, released }, keyListsOf(result), revision);
+}
+
+const keyListsOf = (result: TxnResult): KeyList[] => [...listsOf(result), replacedBy(result)];
 
 const batchIn = z.strictObject({ txns: z.array(txnIn).min(1).max(BATCH_MAX) });
 
@@ -113,14 +117,6 @@ const batch = operation("POST", "/v1/batch", () => ({
   },
 }));
 
-/** Whether a transaction is one small read or one put, so that cancelling it would save no work. */
-function isBrief({ store }: Member, request: TxnRequest): boolean {
-  const { compare, success } = request;
-  if (compare.length > 0 || success.length !== 1) return false;
-  const only = success[0]!;
-  return only.op === "put" ? !only.prevKv : only.op === "range" && only.end === EMPTY && store.isLight?.(request) !== false;
-}
-
 /** Whether a transaction may be queued. Only the leader knows how many keys the ranges of a write have. */
 function mayWait(member: Member, one: TxnRequest): boolean {
   const { store } = member;
@@ -137,7 +133,7 @@ const deletesRange = ({ success, failure }: TxnRequest): boolean =>
 async function run(call: Call, request: TxnRequest, options: RunOptions, lists: KeyList[]): Promise<z.infer<typeof txnOut>> {
   try {
     const result = await runTxn(call, request, options);
-    lists.push(...listsOf(result), replacedBy(result));
+    lists.push(...keyListsOf(result));
     return { ...txnToJson(result, request), revision: result.revision };
   } catch (error) {
     throw withMissingGrant(error, call, request);
@@ -150,7 +146,7 @@ function replyWith(
   value: object,
   lists: readonly KeyList[],
   revision?: number,
-): ApiReply | Promise<ApiReply> {
+): Eventually<ApiReply> {
   if (needsSlices(call.request, lists)) return longJson(call, { prepare: () => prepareAll(lists), value: () => value }, revision);
   const read = (): ApiReply => json(200, value, revision);
   if (!hasLazyList(lists)) return read();

@@ -1,7 +1,7 @@
 /** Changes of keys, as a long poll or as a stream that can be resumed. */
 import * as z from "zod";
 import { EMPTY } from "../../../bytes/bytes.ts";
-import { errBadField, isQuorateError } from "../../../errors.ts";
+import { errBadField, errNoLeader, isQuorateError } from "../../../errors.ts";
 import type { WatchBatch, WatchRequest } from "../../../recipes/client-port.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { eventBytes } from "../../../store/watch/record-events.ts";
@@ -13,7 +13,6 @@ import { flagParam, optionalBytesParam, waitParam } from "../framework/fields.ts
 import { LazyList, longJson } from "../framework/long-json.ts";
 import { type Call, operation } from "../framework/operation.ts";
 import { empty, json } from "../framework/reply.ts";
-import { requireLeader } from "../framework/require-leader.ts";
 import { type ServerEvent, eventStream, heartbeatFor, lastEventId, wantsEvents, within } from "../framework/waiting.ts";
 import { type Keys, bytesOut, isOne, keyValueOut, keyValueToJson, rangeIn } from "../framework/wire.ts";
 import { bytesToJson } from "../../../values/bytes-to-json.ts";
@@ -74,7 +73,8 @@ const watch = operation("GET", "/v1/watch", () => ({
   handle: (call) => {
     if (wantsEvents(call.request)) return stream(call);
     // A poll has no read barrier, so it needs a leader even if it does not wait.
-    return call.query.wait ? poll(call) : requireLeader(call, poll);
+    if (call.services.member.isLeaderless === true) throw errNoLeader();
+    return poll(call);
   },
 }));
 

@@ -24,6 +24,7 @@ import {
   acquireQuery,
   acquireReplies,
   acquireReply,
+  handOver,
   heldReply,
   leasedParams,
   namedParams,
@@ -183,7 +184,7 @@ const renew = operation("PUT", "/v1/elections/{name}/{lease}", () => ({
     } finally {
       held.session.detach();
     }
-    return heldReply(200, held, arrivedMs);
+    return heldReply(200, handOver(held), arrivedMs);
   },
 }));
 

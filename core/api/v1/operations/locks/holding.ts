@@ -3,12 +3,12 @@
  * it acquires is held for its TTL and is renewed with PUT. With `?hold=connection`, it is held as long as the connection is open.
  */
 import * as z from "zod";
+import type { Bytes } from "../../../../bytes/bytes.ts";
 import { utf8Decode } from "../../../../bytes/utf8.ts";
 import { errHeld, isQuorateError } from "../../../../errors.ts";
 import { overlay } from "../../../../overlay.ts";
 import type { CallOptions, RecipeContext, Store } from "../../../../recipes/client-port.ts";
-import { Hold } from "../../../../recipes/session/hold.ts";
-import type { Session } from "../../../../recipes/session/session.ts";
+import { Hold, guardOf } from "../../../../recipes/session/hold.ts";
 import type { LeaveOptions, Ticket, WaitOptions } from "../../../../recipes/locks/acquisition.ts";
 import type { LeaseId } from "../../../../store/command.ts";
 import type { ApiReply } from "../../../http/exchange.ts";
@@ -130,7 +130,7 @@ export async function acquireReply(
       await held.release();
       call.signal.throwIfAborted(); // if the server stops, the client still gets the reply
     }
-    return await reply(201, held, arrivedMs);
+    return await reply(201, handOver(held), arrivedMs);
   } catch (error) {
     if (!isQuorateError(error) || error.reason !== "held") throw error;
     throw errHeld(error.message.replace(/ is held by another client$/, ""), await heldBy(context, holder));
@@ -142,22 +142,44 @@ export function replayAcquisition({ query }: Call<unknown, { readonly id?: Lease
   return json(201, { lease: query.id, key: utf8Decode(note) });
 }
 
-/** Replies with a hold or a ticket. @param status for a hold @param arrivedMs when the request arrived, on the monotonic clock */
-export function heldReply(status: 200 | 201, held: Hold | Ticket, arrivedMs: number): ApiReply {
-  if (held instanceof Hold) {
-    held.session.detach();
-    return json(status, holdToJson(held), undefined, waitedHeader(held.session, arrivedMs));
-  }
-  return json(202, held);
+/** What a reply says about a hold. Its client keeps it alive. */
+export interface Grant {
+  readonly lease: LeaseId;
+  readonly key: Bytes;
+  /** The revision at which the key was created. */
+  readonly created: number;
+  readonly fence: number;
+  readonly ttlSeconds: number;
+  /** When the lease was last granted or renewed, on the monotonic clock. */
+  readonly renewedAt: number;
+  /** Whether this request has granted the lease. */
+  readonly isNewLease: boolean;
+}
+
+function grantOf({ lease, key, entry, fence, session: { ttlSeconds, renewedAt, isNew } }: Hold): Grant {
+  return { lease, key, created: entry.created, fence: Number(fence), ttlSeconds, renewedAt, isNewLease: isNew };
+}
+
+/** Stops renewing a hold, which is its client's task from now on. */
+export function handOver(held: Hold | Ticket): Grant | Ticket {
+  if (!(held instanceof Hold)) return held;
+  held.session.detach();
+  return grantOf(held);
+}
+
+/** Replies with a grant or a ticket. @param status for a grant @param arrivedMs when the request arrived, on the monotonic clock */
+export function heldReply(status: 200 | 201, held: Grant | Ticket, arrivedMs: number): ApiReply {
+  if ("position" in held) return json(202, held);
+  return json(status, grantToJson(held), undefined, waitedHeader(held, arrivedMs));
 }
 
 /** @param arrivedMs when the request arrived, on the monotonic clock */
-export function waitedHeader({ renewedAt }: Session, arrivedMs: number): Readonly<Record<string, string>> {
+export function waitedHeader({ renewedAt }: Pick<Grant, "renewedAt">, arrivedMs: number): Readonly<Record<string, string>> {
   return { [WAITED]: String(Math.max(0, Math.floor(renewedAt - arrivedMs))) };
 }
 
-export function holdToJson({ lease, key, fence, guardHeader, session }: Hold): z.infer<typeof holdOut> {
-  return { lease, key, fence: Number(fence), guard: guardHeader, ttl: session.ttlSeconds };
+export function grantToJson({ lease, key, created, fence, ttlSeconds }: Grant): z.infer<typeof holdOut> {
+  return { lease, key, fence, guard: guardOf(key, created), ttl: ttlSeconds };
 }
 
 /** The holder, and the time after which it loses the hold if it does not renew. */
@@ -192,7 +214,7 @@ async function* grantedEvent(signal: AbortSignal, id: LeaseId | undefined, acqui
 }
 
 function grantedBy(hold: Hold): ServerEvent {
-  return { event: "granted", id: Number(hold.fence), data: holdToJson(hold) };
+  return { event: "granted", id: Number(hold.fence), data: grantToJson(grantOf(hold)) };
 }
 
 /** Resumes a lease's hold or wait queue entry. */
@@ -209,7 +231,7 @@ export function renewOperation<Kind extends GroupName>(kind: Kind, summary: stri
     replies: pollReplies,
     handle: async ({ context, params: { name, lease }, signal }) => {
       const arrivedMs = context.host.monotonicMs();
-      return heldReply(200, await resume(context, name, lease, { wait: 0, signal }), arrivedMs);
+      return heldReply(200, handOver(await resume(context, name, lease, { wait: 0, signal })), arrivedMs);
     },
   }));
 }
@@ -225,7 +247,7 @@ export function pollOperation<Kind extends GroupName, Rest extends string = "">(
     replies: pollReplies,
     handle: async ({ context, params: { name, lease }, query: { wait = 0 }, signal }) => {
       const arrivedMs = context.host.monotonicMs();
-      return heldReply(200, await resume(context, name, lease, { wait: withUnit(wait), signal }), arrivedMs);
+      return heldReply(200, handOver(await resume(context, name, lease, { wait: withUnit(wait), signal })), arrivedMs);
     },
   }));
 }

@@ -11,7 +11,6 @@ import {
   queueForLock,
   releaseLock,
   resumeLock,
-  tryLock,
 } from "../../../../recipes/locks/lock.ts";
 import { prefixOf } from "../../../../recipes/names.ts";
 import { recordStart } from "../../idempotency/start-revision.ts";
@@ -23,6 +22,7 @@ import {
   acquireReplies,
   acquireReply,
   entryOut,
+  handOver,
   heldReply,
   leasedParams,
   namedParams,
@@ -32,6 +32,7 @@ import {
   renewOperation,
   replayAcquisition,
 } from "./holding.ts";
+import { acquireIfFree } from "./free-lock.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
@@ -56,21 +57,19 @@ const acquire = operation("POST", "/v1/locks/{name}", () => ({
   handle: async (call) => {
     const { context, params, query } = call;
     const { name } = params;
-    if (query.read && (query.hold !== undefined || wantsEvents(call.request)))
+    const arrivedMs = context.host.monotonicMs();
+    const isStream = query.hold !== undefined || wantsEvents(call.request);
+    if (query.read && isStream)
       throw errBadField("read", "read: is not supported for event streams; read the keys after the event granted");
+    const reply = query.read ? await prepareRead(call, query.id) : heldReply;
+    const isLastTry = !isStream && !query.wait && !query.queue;
+    const grant = isStream ? undefined : await acquireIfFree(call, isLastTry);
+    if (grant !== undefined) return reply(201, grant, arrivedMs);
     return acquireReply(call, {
-      reply: query.read ? await prepareRead(call, query.id) : heldReply,
+      reply,
       acquire: async (options) => {
-        if (options.wait !== 0) return acquireLock(context, name, options);
-        // A refusal should not cost a log entry. Local data will do for a lock that looks free, since the write checks that again.
-        const isHeld = async (serializable: boolean): Promise<boolean> => {
-          const holder = await lockHolder(context, name, { serializable });
-          return holder !== undefined && holder.lease !== options.id;
-        };
-        const isTaken = (await isHeld(true)) && (await isHeld(false));
-        const hold = isTaken ? null : await tryLock(context, name, options);
-        if (hold === null) throw errHeld(`the lock ${JSON.stringify(name)}`);
-        return hold;
+        if (isLastTry) throw errHeld(`the lock ${JSON.stringify(name)}`);
+        return acquireLock(context, name, options);
       },
       queue: (options) => queueForLock(context, name, options),
       holder: () => lockHolder(context, name),
@@ -137,7 +136,8 @@ const poll = operation("POST", "/v1/locks/{name}/{lease}", () => ({
     const { context, params, query, signal } = call;
     const arrivedMs = context.host.monotonicMs();
     const reply = query.read ? await prepareRead(call, params.lease) : heldReply;
-    return reply(200, await resumeLock(context, params.name, params.lease, { wait: withUnit(query.wait ?? 0), signal }), arrivedMs);
+    const held = await resumeLock(context, params.name, params.lease, { wait: withUnit(query.wait ?? 0), signal });
+    return reply(200, handOver(held), arrivedMs);
   },
 }));
 

@@ -19,6 +19,7 @@ import {
   acquireReplies,
   acquireReply,
   entryOut,
+  handOver,
   heldReply,
   holdOut,
   leasedParams,
@@ -90,7 +91,7 @@ const downgrade = operation("POST", "/v1/rwlocks/{name}/{lease}/downgrade", () =
   },
   handle: async ({ context, params: { name, lease } }) => {
     const arrivedMs = context.host.monotonicMs();
-    return heldReply(200, await downgradeRw(context, name, lease), arrivedMs);
+    return heldReply(200, handOver(await downgradeRw(context, name, lease)), arrivedMs);
   },
 }));
 

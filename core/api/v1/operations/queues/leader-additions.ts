@@ -16,7 +16,7 @@ export function addsAtLeader(services: V1Services, queue: string, message: Param
 }
 
 /** Whether a queue has a maximum length, according to local data. */
-function isBounded({ member }: V1Services, queue: string): boolean {
+export function isBounded({ member }: V1Services, queue: string): boolean {
   const settings = readKey(member.store, settingsKey(queue));
   return settings !== undefined && typeof objectIn(settings.value)?.["maxLength"] === "number";
 }

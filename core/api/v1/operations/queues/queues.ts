@@ -1,12 +1,13 @@
 /** Operations for queues: see core/recipes/queues/queue.ts. */
 import * as z from "zod";
+import type { Bytes } from "../../../../bytes/bytes.ts";
 import { changedIn } from "../../../../recipes/declare.ts";
 import { enqueue, idsAt } from "../../../../recipes/queues/queue.ts";
 import { type StoredSettings, setQueue, withDefaults } from "../../../../recipes/queues/queue-settings.ts";
 import { queueState } from "../../../../recipes/queues/queue-state.ts";
 import { idempotencyKey } from "../../framework/conditions.ts";
 import { durationField } from "../../framework/fields.ts";
-import { BYTES, operation } from "../../framework/operation.ts";
+import { BYTES, type Call, operation } from "../../framework/operation.ts";
 import { json } from "../../framework/reply.ts";
 import { deliveryTimeField, valueField } from "../../framework/wire.ts";
 import { PATH, params } from "./queue-path.ts";
@@ -14,7 +15,7 @@ import { conditionOperations, heldOut } from "./queue-conditions.ts";
 import { consumerOperations } from "./queue-consumers.ts";
 import { listOperations } from "./message-lists.ts";
 import { messageOperations } from "./queue-messages.ts";
-import { addsAtLeader } from "./leader-additions.ts";
+import { addsAtLeader, isBounded } from "./leader-additions.ts";
 import { GROUPS } from "../operation-groups.ts";
 
 const putQuery = z.object({
@@ -25,8 +26,23 @@ const putQuery = z.object({
   item: z.string().min(1).optional().describe("Name of the message, for a condition of the kind `has`."),
 });
 
-function putOptions({ delay, at, priority, group, item }: z.output<typeof putQuery>): Parameters<typeof enqueue>[3] {
-  return { delayMs: delay, atMs: at, priority, group, itemName: item };
+type PutCall = Call<{ name: string }, z.output<typeof putQuery>, { "idempotency-key"?: string | undefined }>;
+
+/** @returns the IDs of the messages */
+function add(call: PutCall, bodies: readonly Bytes[]): Promise<string[]> {
+  const { params, query, headers, context, services } = call;
+  const { delay: delayMs, at: atMs, priority, group, item: itemName } = query;
+  // Only the producers of a bounded queue wait for each other.
+  const signal = isBounded(services, params.name) ? call.signal : undefined;
+  return enqueue(context, params.name, bodies, {
+    delayMs,
+    atMs,
+    priority,
+    group,
+    itemName,
+    idempotencyKey: headers["idempotency-key"],
+    signal,
+  });
 }
 
 const put = operation("POST", PATH, () => ({
@@ -40,11 +56,7 @@ const put = operation("POST", PATH, () => ({
   replies: { 201: { description: "The message is in the queue.", schema: z.object({ id: z.string() }) } },
   runsAtLeader: ({ services, params: { name }, query }) => addsAtLeader(services, name, query),
   replay: (_, { revision }) => json(201, { id: idsAt(revision, 1)[0] }),
-  handle: async ({ params: { name }, query, headers, body, context, signal }) => {
-    const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
-    const [id] = await enqueue(context, name, [body], options);
-    return json(201, { id });
-  },
+  handle: async (call) => json(201, { id: (await add(call, [call.body]))[0] }),
 }));
 
 const putMany = operation("POST", `${PATH}/batch`, () => ({
@@ -58,10 +70,7 @@ const putMany = operation("POST", `${PATH}/batch`, () => ({
   replies: { 201: { description: "The messages are in the queue.", schema: z.object({ ids: z.array(z.string()) }) } },
   runsAtLeader: ({ services, params: { name }, query }) => addsAtLeader(services, name, query),
   replay: ({ body }, { revision }) => json(201, { ids: idsAt(revision, body.messages.length) }),
-  handle: async ({ params: { name }, query, headers, body, context, signal }) => {
-    const options = { ...putOptions(query), idempotencyKey: headers["idempotency-key"], signal };
-    return json(201, { ids: await enqueue(context, name, body.messages, options) });
-  },
+  handle: async (call) => json(201, { ids: await add(call, call.body.messages) }),
 }));
 
 const settingsOut = z.object({
