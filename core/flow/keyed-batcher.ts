@@ -8,8 +8,8 @@ export interface Batched<Item, Result> {
   readonly reject: (error: unknown) => void;
 }
 
-/** Whether a request joins the batch of `first`. `false` ends the batch; `skip` leaves the request queued and tests the next one. */
-export type Fits<Item> = (item: Item, first: Item) => boolean | "skip";
+/** Whether a request joins the batch. If not, it ends the batch. */
+type Fits<Item> = (item: Item) => boolean;
 
 /**
  * Sends one batch and settles its requests. If it throws, the unsettled ones are rejected.
@@ -47,9 +47,9 @@ export class KeyedBatcher<Item, Result> {
       const batch: Batched<Item, Result>[] = [];
       const take: Parameters<typeof send>[0] = (fits) => {
         for (const request of queue) {
-          const fit = fits(request.item, (batch[0] ?? request).item);
-          if ((fit === true || batch.length === 0) && queue.delete(request)) batch.push(request);
-          if (fit === false) break;
+          const fit = fits(request.item);
+          if ((fit || batch.length === 0) && queue.delete(request)) batch.push(request);
+          if (!fit) break;
         }
         return batch;
       };

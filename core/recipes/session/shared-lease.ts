@@ -45,7 +45,7 @@ export function sharedLeaseFor(neededMs: number): SharedLease {
 }
 
 /** Returns the family of a lease; undefined if it is not a shared one. */
-export function parseLeaseFamily(lease: LeaseId): number | undefined {
+function parseLeaseFamily(lease: LeaseId): number | undefined {
   return isSharedLease(lease) ? Number((BigInt(lease) >> 32n) & 0x7fffn) : undefined;
 }
 

@@ -2,8 +2,6 @@
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { Journal } from "../../../adapters/durable-object-storage/journal.ts";
 import { hasPagedFormat } from "../../../adapters/durable-object-storage/schema.ts";
-import { prefixOf } from "../../../core/recipes/names.ts";
-import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
 import { LATEST_STATE_VERSION, MINIMUM_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { putOf } from "../../support/storage/sample-backup.ts";
 import { sqliteStorage } from "../../support/workers/sqlite-storage.ts";
@@ -194,67 +192,50 @@ test.each(["", "?delay=1h"])("a wake-up replaces the lost alarm of a message to 
 
 const takeOne = (member: NamespaceMember, subject: string): Promise<number> =>
   statusOf(member, "POST", `/v1/limits/api/${subject}?limit=1&per=10s`);
-const countSubjects = ({ replica }: NamespaceMember): number => replica.store.range(readOf(keysUnder(prefixOf("limits", "api")))).count;
+const countSubjects = ({ replica }: NamespaceMember): number => replica.store.counters.subjects.size;
 
-test.each([1, 5])("a rate limit every %i minutes writes less than two rows, including the expiry of its state", async (minutes) => {
-  const { db, alarm, wake } = objectOf();
-  const setAlarm = vi.spyOn(db as typeof db & AlarmStorage, "setAlarm");
-  const sleep = async (ms: number): Promise<void> => {
-    const endMs = clock.wallMs() + ms;
-    while (alarm.at !== null && alarm.at <= endMs) {
-      advance(alarm.at - clock.wallMs());
+test.each([1, 5])(
+  "a rate limit every %i minutes writes one row, including the expiry of its subjects, and a refusal none",
+  async (minutes) => {
+    const { db, alarm, wake } = objectOf();
+    const setAlarm = vi.spyOn(db as typeof db & AlarmStorage, "setAlarm");
+    const sleep = async (ms: number): Promise<void> => {
+      const endMs = clock.wallMs() + ms;
+      while (alarm.at !== null && alarm.at <= endMs) {
+        advance(alarm.at - clock.wallMs());
+        const member = await wake();
+        alarm.at = null;
+        await member.handleAlarm();
+      }
+      advance(endMs - clock.wallMs());
+    };
+    await wake();
+    const [before, calls] = [db.rowsWritten, 60];
+    for (let n = 0; n < calls; n++) {
+      await sleep(minutes * 60_000);
       const member = await wake();
-      alarm.at = null;
-      await member.handleAlarm();
+      expect(await takeOne(member, `user-${n % 7}`)).toBe(200);
+      const written = db.rowsWritten;
+      expect([await takeOne(member, `user-${n % 7}`), db.rowsWritten]).toEqual([429, written]);
     }
-    advance(endMs - clock.wallMs());
-  };
-  await wake();
-  const [before, calls] = [db.rowsWritten, 60];
-  for (let n = 0; n < calls; n++) {
-    await sleep(minutes * 60_000);
-    for (const status of [200, 429]) expect(await takeOne(await wake(), `user-${n % 7}`)).toBe(status);
-  }
-  await sleep(76 * 60_000);
-  expect((db.rowsWritten - before + setAlarm.mock.calls.length) / calls).toBeLessThan(2);
-  expect([countSubjects(await wake()), alarm.at]).toEqual([0, null]);
-});
+    await sleep(76 * 60_000);
+    expect((db.rowsWritten - before + setAlarm.mock.calls.length) / calls).toBeLessThan(1.1);
+    expect([countSubjects(await wake()), alarm.at]).toEqual([1, null]);
+  },
+);
 
-test.each([
-  [null, 5],
-  [1_000_000, 0],
-])("with a quota of %s, %i subjects of a burst are kept for longer than their rule needs", async (quotaBytes, kept) => {
+test("subjects that have filled the quota expire, although no take is accepted", async () => {
   advance(0);
   const member = await objectOf().wake();
-  await member.configure({ quotaBytes });
-  for (let n = 0; n < 20; n++) expect(await takeOne(member, `user-${n}`)).toBe(200);
-  advance(60_000);
-  await member.handleAlarm();
-  expect(countSubjects(member)).toBe(kept);
-});
-
-test("tokens that may only take from different limits share the longer lease, at one row for each request", async () => {
-  advance(2_048_000 - (clock.wallMs() % 2_048_000) + 60_000); // well within one slice
-  const { db, wake } = objectOf();
-  const send = async (method: string, path: string, body?: object, headers = {}): Promise<{ token: string }> => {
-    const { app } = await wake();
-    const reply = await app.app.fetch(new Request(`http://store${path}`, { method, headers, body: body ? JSON.stringify(body) : null }));
-    expect(reply.ok, await reply.clone().text()).toBe(true);
-    return (await reply.json()) as { token: string };
-  };
-  const user = { name: "root", password: "secret" };
-  await send("POST", "/v3/auth/user/add", user);
-  await send("POST", "/v3/auth/user/grant", { user: "root", role: "root" });
-  await send("POST", "/v3/auth/enable", {});
-  const root = { authorization: `Bearer ${(await send("POST", "/v3/auth/authenticate", user)).token}` };
-  const rowsOfTake = async (per: string): Promise<number> => {
-    await send("PUT", `/v1/limits/${per}/.rule`, { limit: 1, per }, root);
-    const { token } = await send("POST", "/v1/tokens", { allow: [`limits:${per}:take`], ttl: "10m" }, root);
-    const before = db.rowsWritten;
-    await send("POST", `/v1/limits/${per}/me`, undefined, { authorization: `Bearer ${token}` });
-    return db.rowsWritten - before;
-  };
-  expect([await rowsOfTake("1s"), await rowsOfTake("1m")]).toEqual([2, 1]);
+  await member.configure({ quotaBytes: 3_000 });
+  let count = 0;
+  while ((await takeOne(member, `user-${count}`)) === 200) count++;
+  expect([count > 5, await takeOne(member, "late")]).toEqual([true, 507]);
+  for (let n = 0; n < 3; n++) {
+    advance(60_000);
+    await statusOf(member, "GET", "/v1/kv/a");
+  }
+  expect([await takeOne(member, "late"), countSubjects(member)]).toEqual([200, 1]);
 });
 
 test.each(["services/a", "services/a/pick", "config/a"])(

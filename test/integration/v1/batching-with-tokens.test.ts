@@ -28,23 +28,24 @@ async function sendAll(cluster: V1Cluster, path: string, tokens: readonly Header
   return (await Promise.all(replies)).map(({ status }) => status);
 }
 
-describe.each([TAKE, "/v1/counters/c", "/v1/limits/l/ann"])("concurrent requests to %s", (path) => {
-  test.each([1, 2])("with %i token(s) share log entries", (count) =>
+describe("concurrent requests", () => {
+  test.each([1, 2])("for messages with %i token(s) share log entries", (count) =>
     V1Cluster.run(async (cluster) => {
       const issue = await prepare(cluster);
       const tokens = [await issue(ALLOW), await issue(ALLOW)].slice(0, count);
       const before = cluster.members[0]!.status().appliedIndex;
-      expect(new Set(await sendAll(cluster, path, tokens))).toEqual(new Set([200]));
+      expect(new Set(await sendAll(cluster, TAKE, tokens))).toEqual(new Set([200]));
       expect(cluster.members[0]!.status().appliedIndex - before).toBeLessThan(15);
     }),
   );
 
-  test("are each checked against their own token", () =>
+  test.each([TAKE, "/v1/counters/c", "/v1/limits/l/ann"])("to %s are each checked against their own token", (path) =>
     V1Cluster.run(async (cluster) => {
       const issue = await prepare(cluster);
       const statuses = await sendAll(cluster, path, [await issue(ALLOW), await issue(["queues:other:take"]), { authorization: "" }]);
       expect(statuses).toEqual(statuses.map((_, n) => [200, 403, 401][n % 3]));
-    }));
+    }),
+  );
 });
 
 test("the history names the user and the token of combined takes", () =>

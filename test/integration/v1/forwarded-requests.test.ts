@@ -1,11 +1,15 @@
 /** Requests that a follower leaves to the leader: see core/api/v1/framework/at-leader.ts. */
 import { expect, onTestFinished, test, vi } from "vitest";
+import { COUNTER_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { attenuate } from "../../../core/tokens/scoped-token.ts";
 import { APP, NAMESPACE, signIn } from "../../support/access/deployment.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 import { MemoryTransport } from "../../support/members/memory-transport.ts";
 
 const COUNTER = "/v1/counters/c";
+
+/** Additions to a counter are forwarded only during the upgrade hold. */
+const duringHold = (work: (cluster: V1Cluster) => Promise<void>): Promise<void> => V1Cluster.run(work, COUNTER_STATE_VERSION - 1);
 
 async function issueToken(cluster: V1Cluster, entry: string): Promise<string> {
   const { token } = (await (await cluster.request("POST", "/v1/tokens", { allow: [entry], ttl: "1h" })(0)).json()) as { token: string };
@@ -17,7 +21,7 @@ const totalOf = ({ lab }: V1Cluster): number => Number(lab.keys("/quorate/counte
 const spyOnLeader = ({ members }: V1Cluster) => vi.spyOn(members[0]!.forwarding!, "handler");
 
 test("the leader gets no credentials, and names the caller as the author", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const token = await issueToken(cluster, "counters:c:add");
     const handler = spyOnLeader(cluster);
     await cluster.request("POST", `${COUNTER}?token=${token}`)(1);
@@ -29,13 +33,13 @@ test("the leader gets no credentials, and names the caller as the author", () =>
   }));
 
 test("the scope of a token applies, and the refusal names the missing grant", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const reply = await cluster.request("POST", `${COUNTER}?token=${await issueToken(cluster, "counters:c:read")}`)(1);
     expect([reply.status, await reply.text(), totalOf(cluster)]).toEqual([403, expect.stringContaining("counters:c:add"), 0]);
   }));
 
 test("a guard applies", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const hold = await cluster.client().lock("l");
     const add = cluster.request("POST", COUNTER, undefined, { "quorate-guard": hold.guardHeader });
     await add(1);
@@ -47,7 +51,7 @@ test.each([
   ["an issued", async (issued: string) => issued],
   ["a derived", (issued: string) => attenuate(issued, { allow: ["counters:c:add"] })],
 ])("%s token is refused whose revocation the follower has not seen", (_, derive) =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const token = await derive(await issueToken(cluster, "counters:c:add"));
     const add = cluster.request("POST", `${COUNTER}?token=${token}`);
     await add(1);
@@ -58,7 +62,7 @@ test.each([
 );
 
 test("a password is refused whose change the follower has not seen", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const add = cluster.request("POST", COUNTER, undefined, signIn(APP));
     await add(1);
     await cluster.lag(1);
@@ -69,7 +73,7 @@ test("a password is refused whose change the follower has not seen", () =>
   }));
 
 test("a request for a deleted namespace does not reach its successor", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     await cluster.lag(1);
     const leader = cluster.lab.replica(cluster.lab.leader!);
     await leader.changeNamespace({ op: "delete", name: NAMESPACE });
@@ -80,14 +84,14 @@ test("a request for a deleted namespace does not reach its successor", () =>
   }));
 
 test("the follower handles a request that the leader does not understand", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const { handler } = cluster.members[0]!.forwarding!;
     spyOnLeader(cluster).mockImplementation((request, signal) => handler!({ ...(request as object), query: "newOption" }, signal));
     expect([(await cluster.request("POST", COUNTER)(1)).status, totalOf(cluster)]).toEqual([200, 1]);
   }));
 
 test("the leader drops queued requests whose clients have left", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     cluster.lab.delayMs = () => 20;
     const leaving = new AbortController();
     const add = cluster.request("POST", COUNTER, { max: 100 });
@@ -100,7 +104,7 @@ test("the leader drops queued requests whose clients have left", () =>
   }));
 
 test("a lost reply has an unknown outcome, and the follower does not repeat the request", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     cluster.lab.delayMs = () => 20;
     const adding = cluster.request("POST", COUNTER)(1);
     await cluster.time.sleep(70);
@@ -124,7 +128,7 @@ async function whileBusy<T>(cluster: V1Cluster, send: () => Promise<Response>, w
 }
 
 test("a transaction that stays at a follower can add to a bounded queue that is busy", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     await cluster.request("PUT", "/v1/queues/q", { maxLength: 1_000 })(1);
     cluster.lab.delayMs = () => 20;
     const enqueue = cluster.request("POST", "/v1/queues/q", "m");
@@ -144,7 +148,7 @@ test("a transaction that stays at a follower can add to a bounded queue that is 
   }));
 
 test.each([COUNTER, "/v1/limits/l/s?limit=1000&per=1h"])("a former leader finishes %s although its successor is busy", (path) =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const send = cluster.request("POST", path);
     await send(0);
     cluster.lab.delayMs = () => 20;
@@ -167,7 +171,7 @@ test.each([
   ["the former leader", []],
   ["a follower", [{ op: "get", key: "a" }]],
 ])("requests that were queued at %s alternate with those at a new leader", (_, reads) =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const producers = 12;
     await cluster.request("PUT", "/v1/queues/q", { maxLength: 1_000 })(1);
     await cluster.sync();
@@ -187,7 +191,7 @@ test.each([
 );
 
 test("a request may be queued at the leader for longer than a command", () =>
-  V1Cluster.run(async (cluster) => {
+  duringHold(async (cluster) => {
     const call = vi.spyOn(MemoryTransport.prototype, "call");
     onTestFinished(() => call.mockRestore());
     await cluster.request("POST", COUNTER)(1);

@@ -248,7 +248,7 @@ describe("the limit of a subject", () => {
       expect(await limiter.take("ann")).toMatchObject({ ok: true, remaining: 0 });
       const { remaining, retryAfterMs, resetMs } = await limiter.state("ann");
       expect([remaining, Math.round(retryAfterMs / 60_000), Math.round(resetMs / 60_000)]).toEqual([0, 60, 120]);
-      expect(await limitState(q, "a", "ann", { rule: { limit: 10, per: "10h" } })).toMatchObject({ remaining: 8, limit: 10 });
+      expect(await limitState(q, "a", "ann", { rule: { ...RULE, limit: 10 } })).toMatchObject({ remaining: 8, limit: 10 });
     }));
 
   test.each(["ann", ".rule", ".", "..", "a/b ü"])("%j is reset alone, in one log entry, and only once", (subject) =>

@@ -96,7 +96,6 @@ const KEEPING: Readonly<Record<string, Use>> = {
     call: async (q, id) => sdk.moveCursor(q, id, "a", 1, await sdk.readCursor(q, id, "a")),
     remove: (q, id) => sdk.deleteCursor(q, id, "a"),
   },
-  "Subject of a rate limit of 1 per hour": { call: (q, id) => q.limiter(id, { limit: 1, per: "1h" }).take("a") },
   "Counter or sequence": {
     call: inTurn(
       (q, id) => q.counter(id).add(1),

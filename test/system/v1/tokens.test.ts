@@ -117,15 +117,6 @@ test("transferring leadership and replacing a limit's rule require the manage pe
   expect([await take("take", "limit=1&per=1h"), await take("take", ""), await take("manage", "limit=9&per=1s")]).toEqual([200, 429, 200]);
 });
 
-test("a token that manages one limit can lengthen its period, although other limits share its leases", async () => {
-  const manager = { authorization: `Bearer ${await give({ allow: ["limits:longer:manage"], ttl: "10m" })}` };
-  await ask("POST", "/v1/limits/other/me?limit=1&per=30d");
-  await ask("POST", "/v1/limits/longer/me?limit=1&per=1h");
-  expect((await ask("PUT", "/v1/limits/longer/.rule", '{"limit":1,"per":"30d"}', manager)).status).toBe(200);
-  const read = await ask("POST", "/v1/txn", JSON.stringify({ success: [{ op: "get", key: "/quorate/limits/longer/me" }] }));
-  expect(await read.json()).toMatchObject({ results: [{ kvs: [{ version: 2 }] }] });
-});
-
 /** Each verb does what it says with one request, and a reader may not. */
 const OPERATIONS: readonly (readonly [
   entry: string,

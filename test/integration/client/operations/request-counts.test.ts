@@ -1,6 +1,5 @@
 /** Counts the requests that each client operation takes. */
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { segmentOf } from "../../../../core/recipes/names.ts";
 import type { TestStore } from "../../../../testing/test-store.ts";
 import { startTestStore } from "../../../support/recipes/deployed-test-store.ts";
 import { countRequests } from "./request-counts.ts";
@@ -76,7 +75,7 @@ test.each([".", "..", "%2E", "a/..", ".left", "ä %"])("a lock, a queue and a li
   await store.run(q.queue(name).put(name));
   expect((await store.run(q.queue(name).take())).map(({ value }) => value)).toEqual([name]);
   expect(await store.run(q.limiter(name, { limit: 1, per: "1m" }).take(name))).toMatchObject({ ok: true });
-  expect(Object.keys(store.keys("/quorate/limits/"))[0]).toContain(`/${segmentOf(name)}/`);
+  expect(await store.run(q.limiter(name, { limit: 1, per: "1m" }).state(name))).toMatchObject({ remaining: 0 });
 });
 
 test("twenty concurrent clients take one request each, and none is refused below a limit", async () => {
