@@ -285,12 +285,6 @@ export function errConnectionLost(url: string, cause: unknown): QuorateError {
 export function errUnreachable(url: string, cause: unknown): QuorateError {
   return new QuorateError("unavailable", "unreachable", `${url} cannot be reached: ${describeCause(cause)}`, { url }, { cause });
 }
-/** Some member could not apply the command yet. Nothing was done. */
-export const errNotUpgraded = make(
-  "unavailable",
-  "notUpgraded",
-  "namespaces can be written once all members run a release that knows them, and the leader has --namespaces",
-);
 export const errStopped = make("unavailable", "stopped", "etcdserver: server stopped");
 export const errMemberNotFound = make("notFound", "memberNotFound", "etcdserver: member not found");
 

@@ -72,7 +72,7 @@ export class AlarmWork {
       this.#replica.tick();
       await Promise.all([this.#backUp(), this.#runners.run(() => this.#tickDuringAlarm())]);
       if (this.#storage.isClosed) return;
-      for (let step = 0; step < MIGRATION_STEPS && this.#storage.state.isMigrationDue; step++) {
+      for (let step = 0; step < MIGRATION_STEPS && this.#storage.state.tables.hasRows; step++) {
         this.#storage.state.tables.migrateStep();
         await this.#storage.sync();
       }
@@ -94,7 +94,7 @@ export class AlarmWork {
   }
 
   get #migrationDueMs(): number | undefined {
-    return this.#storage.state.isMigrationDue ? clock.wallMs() : undefined;
+    return this.#storage.state.tables.hasRows ? clock.wallMs() : undefined;
   }
 
   #followAuth(): void {

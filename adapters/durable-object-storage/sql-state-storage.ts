@@ -4,7 +4,7 @@
  */
 import type { Alarm } from "../../core/store/command.ts";
 import { NO_SUBJECTS } from "../../core/store/counters/subject-table.ts";
-import { FIRST_STATE_VERSION, LATEST_STATE_VERSION, TXN_EXTRAS_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../../core/store/state-machine-version.ts";
 import type { StateMetadata, StateStorage, SubjectTotals } from "../../core/store/state-storage-port.ts";
 import { TOTALS } from "./entries.ts";
 import { readMetadata, removeMetadata, writeMetadata } from "./metadata.ts";
@@ -75,11 +75,6 @@ export class SqlStateStorage implements StateStorage {
       this.load();
       throw error;
     }
-  }
-
-  /** Whether `tables.migrateStep` has work to do, and no release that needs the row format can open the state any more. */
-  get isMigrationDue(): boolean {
-    return this.tables.hasRows && (this.tables.hasPagedFormat || this.#version >= TXN_EXTRAS_STATE_VERSION);
   }
 
   load(): StateMetadata {

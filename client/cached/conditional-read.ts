@@ -1,7 +1,7 @@
 /** Reads from a route with an ETag, which sends nothing if the client already has the current state. */
 import type { AsOf, RecipeContext } from "../../core/recipes/client-port.ts";
 import { withRetries } from "../../core/recipes/retry.ts";
-import { operationStore } from "../operations/operation.ts";
+import { serverOf } from "../operations/operation.ts";
 
 /** Matches nothing. Browsers bypass their cache for a conditional request, so the first read is one too. */
 const NO_ETAG = '"none"';
@@ -13,13 +13,11 @@ export interface Tagged<T> extends AsOf {
   readonly etag?: string | undefined;
 }
 
-/** The two ways to read a state. */
+/** Where a state is read. */
 export interface TaggedRoute<T> {
   readonly path: string;
   /** @throws if the body is not that of the route */
   parse(body: string): Tagged<T>;
-  /** For etcd, which does not have the route. */
-  readKeys(signal: AbortSignal): Promise<Tagged<T>>;
 }
 
 /** Returns the current state. @throws QuorateError */
@@ -29,8 +27,7 @@ export function readIfChanged<T>(
   known: Tagged<T> | undefined,
   signal: AbortSignal,
 ): Promise<Tagged<T>> {
-  const store = operationStore(context);
-  if (store === undefined) return route.readKeys(signal);
+  const store = serverOf(context, "a cached read");
   const decode = (body: string, received: Headers): Tagged<T> => {
     const isUnchanged = body === "" && known !== undefined;
     if (isUnchanged) return { ...known, revision: Number(received.get("quorate-revision") ?? known.revision) };

@@ -2,8 +2,7 @@
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { endOfString } from "../../core/json-text.ts";
-import type { RecipeContext } from "../../core/recipes/client-port.ts";
-import { type ConfigEntry, type ConfigSnapshot, readConfig } from "../../core/recipes/config/config.ts";
+import type { ConfigEntry, ConfigSnapshot } from "../../core/recipes/config/config.ts";
 import { tagOf } from "../../core/recipes/follow.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { parseResponse } from "../wire/calls.ts";
@@ -17,11 +16,10 @@ interface ConfigResponse {
 }
 
 /** @throws QuorateError `badField` */
-export function configRoute(context: RecipeContext, name: string): TaggedRoute<ConfigSnapshot> {
+export function configRoute(name: string): TaggedRoute<ConfigSnapshot> {
   return {
     path: `/v1/config/${segmentOf(name)}`,
     parse: (body) => asState(parseSnapshot(body)),
-    readKeys: async (signal) => asState(await readConfig(context, name, { signal })),
   };
 }
 

@@ -151,7 +151,7 @@ function openConfig(name: string, reader: ConfigReader, onInvalid: ConfigOptions
   const cache = new CachedRead<KnownConfig>({
     async read(context, own, signal) {
       const known = last.known ?? own;
-      const published = await readIfChanged(context, configRoute(context, name), known?.published, signal).catch((error: unknown) => {
+      const published = await readIfChanged(context, configRoute(name), known?.published, signal).catch((error: unknown) => {
         if (isQuorateError(error) && (error.code === "unauthenticated" || error.code === "permissionDenied"))
           [isDenied, received] = [true, new Map()];
         throw error;

@@ -1,4 +1,4 @@
-/** Like `putAt` of core/recipes/put-at.ts, for a store that deduplicates requests itself and needs no dedup record. */
+/** Like `putAt` of core/recipes/put-at.ts, for a client, whose request ID makes a retry safe. */
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
 import type { putAt } from "../../core/recipes/put-at.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, txnOf } from "../../core/recipes/requests.ts";
@@ -7,7 +7,6 @@ import type { ClientStore } from "../wire/wire.ts";
 
 export const putOnce: typeof putAt = async (
   { store, host }: RecipeContext,
-  _,
   key,
   value,
   { ifRevision, compare = [], before = [], signal },

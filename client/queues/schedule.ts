@@ -1,8 +1,8 @@
 /** Schedules, which the server validates, stores and runs. See core/recipes/queues/schedule.ts. */
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { type RunScheduleOptions, type Schedule, checkSchedule, putSchedule as putHere } from "../../core/recipes/queues/schedule.ts";
-import { runOperation, operationStore } from "../operations/operation.ts";
+import { type RunScheduleOptions, type Schedule, checkSchedule } from "../../core/recipes/queues/schedule.ts";
+import { runOperation, serverOf } from "../operations/operation.ts";
 import { callOf, unless } from "../wire/calls.ts";
 import { alwaysRetried, retriedIfRecognized } from "../wire/request-id.ts";
 import { type Target, checkTarget, pushServer, sendCommand } from "../push/target.ts";
@@ -24,8 +24,7 @@ export async function putSchedule(
   refuseUnknown("a schedule", spec, ["cron", "tz", "everyMs", "queue", "body", "catchUp", "overlap", "target"]);
   const { target, ...schedule } = spec;
   checkTarget(target);
-  const store = target === undefined ? operationStore(context) : pushServer(context);
-  if (store === undefined) return putHere(context, name, schedule, options);
+  const store = target === undefined ? serverOf(context, "a schedule") : pushServer(context);
   checkSchedule(schedule);
   const { everyMs: every, cron, tz, queue, body, catchUp, overlap } = schedule;
   return store.call(

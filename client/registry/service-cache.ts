@@ -2,7 +2,7 @@
 import { type ErrorCode, isQuorateError } from "../../core/errors.ts";
 import type { Host, RecipeContext } from "../../core/recipes/client-port.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
-import { type Instance, type ServiceList, listServices } from "../../core/recipes/registry/services.ts";
+import type { Instance, ServiceList } from "../../core/recipes/registry/services.ts";
 import { CachedRead } from "../cached/cached-read.ts";
 import { type Tagged, type TaggedRoute, readIfChanged } from "../cached/conditional-read.ts";
 import { parseResponse } from "../wire/calls.ts";
@@ -50,7 +50,7 @@ export class ServiceCache {
     this.balancer = new Balancer(name);
     this.#fallback = new ServiceFallback(name);
     this.#list = new CachedRead({
-      read: (context, known, signal) => readIfChanged(context, serviceRoute(context, name), known, signal),
+      read: (context, known, signal) => readIfChanged(context, serviceRoute(name), known, signal),
       isRefusal: (error) => isQuorateError(error) && REFUSALS.includes(error.code),
       onRead: ({ content, revision }, readAtMs) => this.#update({ instances: content, revision, readAtMs }),
     });
@@ -126,11 +126,10 @@ export class ServiceCache {
   }
 }
 
-function serviceRoute(context: RecipeContext, name: string): TaggedRoute<Instances> {
+function serviceRoute(name: string): TaggedRoute<Instances> {
   const asState = ({ instances, revision }: ServiceList): Tagged<Instances> => ({ content: instances, revision });
   return {
     path: `/v1/services/${segmentOf(name)}`,
     parse: (body) => asState(parseResponse<ServiceList>(body, "instances")),
-    readKeys: async (signal) => asState(await listServices(context, name, { signal })),
   };
 }

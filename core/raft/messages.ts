@@ -32,8 +32,7 @@ export interface VoteReply extends Envelope {
   /** The latest configuration that the sender knows to be committed has removed the candidate. */
   readonly removed: boolean;
   /**
-   * Not granted, but to be counted in this term if all voters agree (see amnesia.ts). Absent in other replies, and ignored by
-   * releases before 0.2.
+   * Not granted, but to be counted in this term if all voters agree (see amnesia.ts). Absent in other replies.
    */
   readonly pledge?: Term;
 }
@@ -49,7 +48,7 @@ export interface Append extends Envelope {
   readonly unanimous?: boolean;
   /**
    * Index of the first entry of this leader's term. Every entry that was committed before is below it. Sent until the logs are known to
-   * match; releases before 0.2 do not send it.
+   * match.
    */
   readonly termStart?: Index;
 }
@@ -130,7 +129,6 @@ function areCounts(fields: Fields, names: readonly string[]): boolean {
   return names.every((name) => Number.isSafeInteger(fields[name]) && (fields[name] as number) >= 0);
 }
 
-/** Fields that releases before 0.2 do not send. */
 function isOptionalCount(value: unknown): boolean {
   return value === undefined || (Number.isSafeInteger(value) && (value as number) >= 0);
 }

@@ -3,7 +3,6 @@ import type { Bytes } from "../bytes/bytes.ts";
 import { isQuorateError } from "../errors.ts";
 import type { Compare, KeyValue, Operation, TxnRequest, TxnResult } from "../store/command.ts";
 import type { AsOf, CallOptions, OnceOptions, RecipeContext } from "./client-port.ts";
-import { type DedupRequest, deduplicate } from "./dedup.ts";
 import { commit } from "./retry.ts";
 import { foundAt, modifiedAt, oneKey, putOp, rangeOp, recordOps, txnOf } from "./requests.ts";
 
@@ -23,14 +22,6 @@ export function isNotApplied(error: unknown): boolean {
   return isQuorateError(error) && (error.reason === "noLeader" || error.reason === "tooManyRequests");
 }
 
-/**
- * An idempotency key that makes the retries of one call safe. A member uses none, because the dedup record would stay for a day: its API
- * records requests that have a key, and reports an unknown outcome to the others.
- */
-export function retryKeyOf({ store, host }: RecipeContext): string | undefined {
-  return store.isMember === true ? undefined : host.randomBytes(12).join("-");
-}
-
 /** Runs a transaction that must not take effect twice. Retries an unknown outcome only if a dedup or request record prevents that. */
 export function commitOnce(
   context: RecipeContext,
@@ -42,26 +33,19 @@ export function commitOnce(
 }
 
 /**
- * Writes only once, see `retryKeyOf`. If several clients write the same value under the same condition, only one succeeds, and a late retry
- * does not undo newer changes. If no other client writes the same value, `putOwnAt` does the same without a record.
+ * Writes only once. If several clients write the same value under the same condition, only one succeeds, and a late retry does not undo
+ * newer changes.
  */
 export async function putAt(
   context: RecipeContext,
-  of: Pick<DedupRequest, "kind" | "name">,
   key: Bytes,
   value: Bytes,
   { ifRevision, compare = [], before = [], signal }: PutAtOptions,
 ): Promise<PutAt> {
   const condition = ifRevision === undefined ? compare : [modifiedAt(key, ifRevision), ...compare];
-  const idempotencyKey = retryKeyOf(context);
-  return deduplicate(context, { ...of, key: idempotencyKey, request: [] }, async (parts): Promise<PutAt> => {
-    const writes = [...before, putOp(key, value), ...parts.record()];
-    const request = txnOf([...condition, ...parts.compare], writes, [rangeOp(oneKey(key)), ...parts.reads]);
-    const result = await commitOnce(context, request, { idempotencyKey, signal });
-    if (result.succeeded) return { done: true, revision: result.revision };
-    const recorded = parts.recorded(foundAt(result, 1));
-    return recorded === undefined ? { done: false, now: foundAt(result, 0)[0] } : { done: true, revision: recorded.revision };
-  });
+  const request = txnOf(condition, [...before, putOp(key, value), ...recordOps(context)], [rangeOp(oneKey(key))]);
+  const result = await commitOnce(context, request, { signal });
+  return result.succeeded ? { done: true, revision: result.revision } : { done: false, now: foundAt(result, 0)[0] };
 }
 
 /** Like `putAt`, for a value that no other client writes. The value itself serves as the dedup record until it is overwritten. */

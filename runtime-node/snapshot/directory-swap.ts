@@ -5,12 +5,12 @@
  * Invariant: the directory has an identity file only while all other files belong to that identity. The old identity leaves first, the new
  * one arrives last, and each move is durable before the next.
  */
-import { existsSync, readdirSync } from "node:fs";
-import { readdir, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { type FileSystem, errorCode } from "../../adapters/file-storage/file-system.ts";
+import type { FileSystem } from "../../adapters/file-storage/file-system.ts";
 import { IDENTITY_NAME } from "../../adapters/file-storage/identity-file.ts";
-import { errStorageLocked, QuorateError } from "../../core/errors.ts";
+import { errStorageLocked } from "../../core/errors.ts";
 import { ConfigError } from "../config/config-error.ts";
 
 /** An empty file. A member that has it was restored for a drill, and writes no scheduled backups. */
@@ -38,54 +38,23 @@ export const RESTORE_FOLDER = "restore.part";
 /** The folder with the complete files that `--force-new-cluster` has yet to move. */
 export const NEW_CLUSTER_FOLDER = "new-cluster";
 
-const isOurs = (name: string): boolean => MEMBER_FILES.includes(name) || LOCK_FILES.includes(name);
-
-/** Where releases before 0.3 built a restored directory. */
-const formerPartOf = (directory: string): string => `${directory}.part`;
-
 /**
  * Refuses to start a new, empty member where a restore was interrupted, since its data would seem to be lost.
  * @throws ConfigError
  */
 export function refuseInterrupted(directory: string): void {
   if (existsSync(join(directory, IDENTITY_NAME))) return;
-  const [inside, beside] = [join(directory, RESTORE_FOLDER), formerPartOf(directory)];
-  const part = existsSync(inside) ? inside : isUnfinished(beside) ? beside : undefined;
-  if (part === undefined) return;
+  const part = join(directory, RESTORE_FOLDER);
+  if (!existsSync(part)) return;
   throw new ConfigError(
     `${directory} has no data, but ${part} is there: quorate snapshot restore was interrupted, or still runs. Run it again, which replaces ${part}; ` +
-      `to start with an empty store instead, delete ${part === inside ? `everything in ${directory}` : part}`,
+      `to start with an empty store instead, delete everything in ${directory}`,
   );
-}
-
-/** Whether the path was left by a restore, perhaps of another user. Browsers and other programs use the same suffix, but for files. */
-function isUnfinished(part: string): boolean {
-  try {
-    return readdirSync(part).every(isOurs);
-  } catch (error) {
-    return errorCode(error) === "EACCES" && existsSync(part);
-  }
 }
 
 /** Removes the folder of a restore that was interrupted after its last move. It may contain a decrypted backup. */
 export async function removeRestoreFolder(directory: string): Promise<void> {
   if (existsSync(join(directory, IDENTITY_NAME))) await removeTree(join(directory, RESTORE_FOLDER));
-}
-
-/**
- * Removes what an interrupted restore of a release before 0.3 left next to the directory.
- * @throws QuorateError `locked` if such a restore is in progress; `exists` if it contains files that no data directory has
- */
-export async function removeFormerPart(fileSystem: FileSystem, directory: string): Promise<void> {
-  const part = formerPartOf(directory);
-  if (!existsSync(part)) return;
-  const strange = (await readdir(part)).find((name) => !isOurs(name));
-  if (strange !== undefined) {
-    const message = `${part} already exists and is not removed, because it contains "${strange}", which is not part of a data directory`;
-    throw new QuorateError("alreadyExists", "exists", message, { directory: part });
-  }
-  await whileLocked(fileSystem, part, () => Promise.resolve());
-  await removeTree(part);
 }
 
 /** Runs `work` while no member or other tool can open the directory. @throws QuorateError `locked` */

@@ -28,7 +28,6 @@ import {
   MEMBER_FILES,
   RESTORE_FOLDER,
   moveMemberFiles,
-  removeFormerPart,
   removeTree,
   whileLocked,
 } from "./directory-swap.ts";
@@ -106,7 +105,6 @@ export async function restoreSnapshot(options: RestoreOptions): Promise<Restored
     try {
       // Created before the slow read, so that a member started after an interruption detects the unfinished restore.
       await fileSystem.makeDirectory(folder);
-      await removeFormerPart(fileSystem, directory);
       await clear(directory);
       // The system's folder for temporary files is often small, in memory, or not encrypted.
       const opening = { hashCheck: options.skipHashCheck === true ? "skipped" : "required", scratch: folder } as const;

@@ -63,7 +63,7 @@ export async function setCounterBy(
   const shardKeys = shardKeysOf(name);
   const setIf = (ownRevision: number | undefined, ...compare: Compare[]): Promise<PutAt> => {
     if (ifRevision !== undefined) compare.push(notWrittenAfter(shardKeys, ifRevision));
-    return put(context, { kind: KIND, name }, key, text, { ifRevision: ownRevision, compare, before: [deleteOp(shardKeys)] });
+    return put(context, key, text, { ifRevision: ownRevision, compare, before: [deleteOp(shardKeys)] });
   };
   let done = await setIf(ifRevision);
   const ownRevision = done.done ? undefined : (done.now?.modRevision ?? 0);

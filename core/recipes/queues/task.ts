@@ -78,7 +78,7 @@ export async function directTaskBy(
   ifRevision?: number,
 ): Promise<AsOf> {
   const key = keyOf(name, "spec");
-  const done = await put(context, { kind: KIND, name }, key, spec, { ifRevision });
+  const done = await put(context, key, spec, { ifRevision });
   if (!done.done) throw errConflict("the task has been changed");
   return { revision: done.revision };
 }

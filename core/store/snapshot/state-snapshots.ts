@@ -3,7 +3,6 @@ import { errStateReplaced } from "../../errors.ts";
 import { assert, verify } from "../../invariant.ts";
 import { frozenHash } from "../hash.ts";
 import type { FrozenVersions } from "../mvcc/frozen-versions.ts";
-import { ROW_STATE_VERSION } from "../state-machine-version.ts";
 import { readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPosition, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
@@ -30,7 +29,7 @@ export interface ForeignState extends Omit<SnapshotState, "header"> {
 const writeReadable: StateWriter = (source) => readable(writeSnapshot(source));
 
 /** Writes a snapshot for the disk of a member. */
-export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, source.rules >= ROW_STATE_VERSION));
+export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(source, true));
 
 /** See `StateMachine.freeze`. */
 export function freezeState(state: StoreState, position: SnapshotPosition): FrozenState {

@@ -165,14 +165,6 @@ describe("refuses without leaving files behind:", () => {
     await expect(restore("a", { fileSystem: new FailingFileSystem() })).rejects.toThrowError("no more");
     expect(names()).toEqual(["backup.snap"]);
   });
-
-  test("a foreign directory named DIR.part", async () => {
-    writeBackup(file);
-    mkdirSync(join(dir, "a.part"));
-    writeFileSync(join(dir, "a.part", "mine"), "mine");
-    await expect(restore("a")).rejects.toMatchObject({ reason: "exists" });
-    expect(readFileSync(join(dir, "a.part", "mine"), "utf8")).toBe("mine");
-  });
 });
 
 test("in etcd's format, a backup of Quorate gets a revision from the clock, while the data of an etcd keeps its own", async () => {
@@ -208,15 +200,6 @@ test("no empty member starts where a restore was interrupted", async () => {
     }
   }
   await expect(restore("a", { fileSystem: new KilledFileSystem() })).rejects.toThrow("killed");
-  expect(start).not.toThrow();
-  writeFileSync(`${directory}.part`, "a download");
-  expect(start).not.toThrow();
-  rmSync(`${directory}.part`);
-  mkdirSync(`${directory}.part`);
-  expect(start).toThrow("Run it again");
-  await restore("a");
-  expect(start).not.toThrow();
-  mkdirSync(`${directory}.part`);
   expect(start).not.toThrow();
 });
 
@@ -271,12 +254,12 @@ test("a second restore into the same directory is refused while the first runs",
   expect((await open(join(dir, "a"))).state.keyCount()).toBe(2);
 });
 
-test("accepts an empty directory, and replaces the files of a killed run", async () => {
+test("replaces the files of a killed run", async () => {
   writeBackup(file);
   mkdirSync(join(dir, "a"));
   const left = await restore("b");
-  await fileSystem.rename(left.directory, join(dir, "a.part"));
+  await fileSystem.rename(left.directory, join(dir, "a", "restore.part"));
   const { directory } = await restore("a");
   expect((await open(directory)).recovered.identity?.memberId).not.toBe(left.memberId);
-  expect(existsSync(join(dir, "a.part"))).toBe(false);
+  expect(existsSync(join(dir, "a", "restore.part"))).toBe(false);
 });

@@ -150,7 +150,7 @@ test("a request that never took effect does not release what another process has
 test("no entry remains of a waiting call that its caller aborts", { timeout }, () =>
   V1Cluster.run(
     async (cluster) => {
-      const { lab, time } = cluster;
+      const { time } = cluster;
       const caller = new AbortController();
       const waiting = CASES.filter(({ isTaken, recipe }) => isTaken || recipe === "incomplete rendezvous");
       const starts = waiting.map(async ({ recipe, call, session, isTaken }, number) => {

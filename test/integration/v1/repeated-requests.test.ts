@@ -161,6 +161,20 @@ test("an addition is recorded with its write, so its repeat gets the reply whate
     expect([await jsonOf(add(2)), await cluster.client().counter("c").get()]).toEqual([first, 1n]);
   }));
 
+test("a repeat of the client's request to set a counter succeeds, and does not undo a later change", () =>
+  V1Cluster.run(
+    async (cluster) => {
+      const other = cluster.client().counter("c");
+      const q = cluster.client(async (deliver) => {
+        await deliver(0);
+        await other.set(6n);
+        return deliver(1);
+      });
+      expect([(await q.counter("c").set(5n, 0)).value, await other.get()]).toEqual([5n, 6n]);
+    },
+    { isOpen: true },
+  ));
+
 test("if a separate reply was never recorded, a deletion runs again", () =>
   V1Cluster.run(async (cluster) => {
     loseRecords(cluster, 1);
