@@ -1,16 +1,18 @@
 /** Keys as folders, a list, live changes or search results, and the page of a single key. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../core/bytes/utf8.ts";
-import { keyAt, nameAt, keySegment, decodeIfUtf8 } from "../key-value.ts";
+import { keyAt, keySegment, decodeIfUtf8 } from "../key-value.ts";
 import { KeyEditor } from "../parts/keys/key-editor.tsx";
 import { KeyList } from "../parts/keys/key-list.tsx";
-import { KeySearch } from "../parts/keys/key-search.tsx";
 import { LiveChanges } from "../parts/keys/live-changes.tsx";
 import { NewItem } from "../parts/keys/new-item.tsx";
+import { onDemand } from "../parts/on-demand.tsx";
 import { Tabs } from "../parts/tabs.tsx";
 
 const FORMS = { tree: "Folders", list: "List", live: "Live", search: "Search" } as const;
 type View = keyof typeof FORMS;
+
+const KeySearch = onDemand(async () => (await import("../parts/keys/key-search.tsx")).KeySearch);
 
 /** Paths: `keys/tree/PREFIX`, `keys/list/PREFIX`, `keys/live/PREFIX`, `keys/search/TEXT`, `keys/key/KEY`. */
 export function Keys({ rest }: { readonly rest: string }) {
@@ -30,7 +32,7 @@ export function Keys({ rest }: { readonly rest: string }) {
           pathFor={(name) => `keys/key/${keySegment(utf8Encode(name))}`}
         />
       </Tabs>
-      {shown === "search" && <KeySearch key="search" text={nameAt(at)} />}
+      {shown === "search" && <KeySearch key="search" rest={at} />}
       {shown === "live" && <LiveChanges key={at} prefix={prefix} />}
       {(shown === "tree" || shown === "list") && <KeyList key={shown + at} prefix={prefix} isTree={shown === "tree"} />}
     </>

@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { type Bytes, EMPTY } from "../../../core/bytes/bytes.ts";
 import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { v3Read, send } from "../../api.ts";
-import { type KeyValueMessage, type RangeMessage, bytesOf, partOf, nameSegment, keySegment, shown } from "../../key-value.ts";
+import { type KeyValueMessage, type RangeMessage, bytesOf, partOf, nameAt, nameSegment, keySegment, shown } from "../../key-value.ts";
 import { Link, goTo, currentRoute } from "../../router.tsx";
 import { Failure, Nothing } from "../failure.tsx";
 import { Name } from "../name.tsx";
@@ -41,7 +41,9 @@ interface Search {
 
 const INITIAL: Search = { found: [], scanned: 0, revision: "0", isRunning: true };
 
-export function KeySearch({ text }: { readonly text: string }) {
+/** @param props.rest the search text, as it is in the path */
+export function KeySearch({ rest }: { readonly rest: string }) {
+  const text = nameAt(rest);
   const isInValues = currentRoute().query.has("values");
   const [typed, setTyped] = useState(text);
   const [search, setSearch] = useState<Search>(INITIAL);
