@@ -1,7 +1,7 @@
 /**
  * `npm run bench`: measures Quorate and its installed peers in turn, and prints one table at the end. `npm run bench -- put watch` runs
  * only these workloads. `--rounds N` and `--seconds N` set the run length, and `--json FILE` also writes the rows to a file. `--case TEXT`
- * selects cases of `fleet`, `breadth`, `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
+ * selects cases of `call-floor`, `fleet`, `breadth`, `gateway`, `bystander` and `extremes` by name. docs/reference/performance.md explains the results.
  */
 import { writeFileSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
@@ -20,6 +20,7 @@ import { table, type NamedRow, type Progress, type Row, type Run } from "./row.t
 import { busyApp } from "./workloads/app.ts";
 import { breadth } from "./workloads/breadth.ts";
 import { bystander, bystanderAtExtremes } from "./workloads/bystander.ts";
+import { callFloor } from "./workloads/call-floor.ts";
 import { memoryAndRestart } from "./workloads/memory-and-restart.ts";
 import { clusterThroughput, failover } from "./workloads/cluster.ts";
 import { distantMembers } from "./workloads/distant-members.ts";
@@ -76,6 +77,11 @@ const WORKLOADS: Readonly<Record<string, () => Promise<readonly Row[]>>> = {
     () => process.platform === "linux",
     "processor time is read from /proc, so the production path is skipped",
     () => production(runOptions),
+  ),
+  "call-floor": ifPresent(
+    () => process.platform === "linux",
+    "processor time is read from /proc, so the comparison with a minimal server is skipped",
+    () => callFloor(runOptions),
   ),
   "first-call": () => firstCall(runOptions),
   "locked-update": () => lockedUpdate(runOptions),

@@ -32,15 +32,27 @@ interface Setup extends Issued {
   readonly defer: Defer;
 }
 
-/** @returns Quorate, and the peers that are installed */
-export async function startSecuredStores(defer: Defer, progress: Progress): Promise<SecuredStore[]> {
+function trustedCertificate(defer: Defer): Setup {
   const authority = new Authority(tempDir("certificates"));
   const setup: Setup = { ...authority.issue("server"), ca: readFileSync(authority.cert, "utf8"), defer };
   // fetch has no option for the authority.
   const trusted = tls.getCACertificates();
   tls.setDefaultCACertificates([setup.ca]);
   defer(() => tls.setDefaultCACertificates(trusted));
+  return setup;
+}
 
+/** @returns Quorate, another release of it if one is compared, and their certificate */
+export async function startSecuredQuorates(grants: readonly string[], defer: Defer): Promise<Issued & { stores: SecuredStore[] }> {
+  const setup = trustedCertificate(defer);
+  const stores: SecuredStore[] = [];
+  for (const contender of contenders()) if (contender.api === "quorate") stores.push(await securedQuorate(contender, setup, grants));
+  return { ...setup, stores };
+}
+
+/** @returns Quorate, and the peers that are installed */
+export async function startSecuredStores(defer: Defer, progress: Progress): Promise<SecuredStore[]> {
+  const setup = trustedCertificate(defer);
   const stores: SecuredStore[] = [];
   for (const contender of contenders()) stores.push(await (contender.api === "etcd" ? securedEtcd : securedQuorate)(contender, setup));
   if (stores.length === 1) progress("etcd is not installed, so it is skipped");
@@ -65,13 +77,13 @@ async function startWithTls(contender: Contender, { cert, key, defer }: Setup): 
   return { pid: server.pid, plain, secure };
 }
 
-async function securedQuorate(contender: Contender, setup: Setup): Promise<SecuredStore> {
+async function securedQuorate(contender: Contender, setup: Setup, allow: readonly string[] = GRANTS): Promise<SecuredStore> {
   const { pid, secure } = await startWithTls(contender, setup);
   const url = `${secure}/ns/${NAMESPACE}`;
-  await enableAuthentication(url, (send) => send("POST", `/v1/roles/${USER}/grant`, { allow: GRANTS }));
+  await enableAuthentication(url, (send) => send("POST", `/v1/roles/${USER}/grant`, { allow }));
   const asUser = jsonSender(url, { authorization: `Basic ${base64(`${USER}:${PASSWORD}`)}` });
   const newAccess = async (): Promise<Access> => {
-    const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow: GRANTS, ttl: "1d" });
+    const { token } = await asUser<{ token: string }>("POST", "/v1/tokens", { allow, ttl: "1d" });
     return { api: "quorate", url, ca: setup.ca, secret: token };
   };
   return { name: contender.name, pid, newAccess };
