@@ -126,9 +126,11 @@ async function waitFor<Held extends Hold>(
       joining = { ...cancellableRequest(context, store, at), queue: !leaves, isAnswered: false };
     }
     const { headers, queue } = joining;
-    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: withUnit(waitMs), queue });
+    // Without any wait it would be a try, whose refusal keeps the entry of an earlier request.
+    const pollMs = queue || deadline === Infinity ? waitMs : Math.max(1, waitMs);
+    const path = pathWith(at + join, { id: lease, ttl: `${ttlSeconds}s`, ...query, wait: withUnit(pollMs), queue });
     const more = { headers, checkMs, batchable: true, ...(body !== undefined && { body: toUint8Array(body) }) };
-    const response = await store.call(callAt(path, waitMs, { ...more, lane: requests > 1 ? "renew" : "acquire" }), over);
+    const response = await store.call(callAt(path, pollMs, { ...more, lane: requests > 1 ? "renew" : "acquire" }), over);
     joining.isAnswered = true;
     return response;
   };
