@@ -18,7 +18,7 @@ export interface PutAtOptions extends CallOptions {
 export type PutAt = { readonly done: true; readonly revision: number } | { readonly done: false; readonly now: KeyValue | undefined };
 
 /** Whether a write was refused for now, so that a retry is safe. */
-export function isNotApplied(error: unknown): boolean {
+function isNotApplied(error: unknown): boolean {
   return isQuorateError(error) && (error.reason === "noLeader" || error.reason === "tooManyRequests");
 }
 

@@ -98,6 +98,7 @@ describe.each(VERSIONS)("at version %i", (version) => {
     V1Cluster.run(async (cluster) => {
       await deliverAll([take(cluster, "limit=10&per=1h")]);
       const requests = upTo(30).map((n) => take(cluster, "limit=10&per=1h", requestId(n)));
+      await cluster.sync();
       const before = lastIndex(cluster);
       const answers = await deliverAll(requests, 1);
       expect(statusesOf(answers)).toEqual(upTo(30).map((n) => (n < 9 ? 200 : 429)));

@@ -139,7 +139,8 @@ export class Dispatcher {
   #callOf(head: CallHead, body: unknown): CheckedCall {
     const { operation, request, caller, member } = head;
     const isCommand = operation.repeat === "command" || operation.repeat === "decision";
-    const writer = operation.method === "GET" ? member : new RepeatAwareMember(member, this.#services.member, !isCommand);
+    const writer =
+      operation.method === "GET" ? member : new RepeatAwareMember(member, this.#services.member, operation.repeat !== "command");
     const store = this.#storeFor(operation, request, writer);
     store.nameCaller = () => callerNameOf(caller, request);
     return new CheckedCall(head, body, isCommand ? writer : member, store, this.#services);

@@ -132,8 +132,9 @@ describe("a refusal", () => {
       randomBytes: (count: number) => new Uint8Array(count),
       sleep: store.time.sleep.bind(store.time),
     };
+    const unnamed = { token: undefined, caller: undefined };
     const counts = [];
-    for (const given of [{}, {}, { token: "other" }, { caller: "other" }, { caller: undefined }, { caller: undefined }]) {
+    for (const given of [{}, {}, { token: "other" }, { caller: "other" }, unnamed, unnamed]) {
       await run(
         connect({ url: "http://store.test", token: "t", caller: "app", fetch, platform, ...given })
           .limiter("api", HOURLY)
