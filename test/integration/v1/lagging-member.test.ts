@@ -23,6 +23,8 @@ const TAKE_MORE: Request = ["POST", "/v1/limits/l/s?limit=9&per=1h"];
 const RESET: Request = ["DELETE", "/v1/limits/l/s"];
 const BOUND: Request = ["PUT", "/v1/queues/q", { maxLength: 2 }];
 const ENQUEUE: Request = ["POST", "/v1/queues/q", "m"];
+const LOCK: Request = ["POST", "/v1/locks/l?id=6"];
+const TRY_LOCK: Request = ["POST", "/v1/locks/l?id=7"];
 const PUBLISH: Request = ["PUT", "/v1/config/c/n", 1];
 const schema = (type: string): Request => ["PUT", "/v1/config/c/.schema", { type: "object", properties: { n: { type } } }];
 const fence = (token: number): Request => ["POST", "/v1/fences/f", { fence: token }];
@@ -34,6 +36,8 @@ const CASES: Readonly<Record<string, Case>> = {
   "the first rule was stored": { known: [], missed: RULE, request: TAKE, status: 200 },
   "a rule was stored that the caller may not override": { known: [], missed: RULE, request: TAKE_MORE, status: 403 },
   "such a rule was deleted": { known: [RULE], missed: ["DELETE", "/v1/limits/l/.rule"], request: TAKE_MORE, status: 200 },
+  "a lock was acquired": { known: [], missed: LOCK, request: TRY_LOCK, status: 423 },
+  "a lock was released": { known: [LOCK], missed: ["DELETE", "/v1/locks/l/6"], request: TRY_LOCK, status: 201 },
   "a queue has become full": { known: [BOUND, ENQUEUE], missed: ENQUEUE, request: ENQUEUE, status: 429 },
   "a full queue has space again": {
     known: [BOUND, ENQUEUE, ENQUEUE],

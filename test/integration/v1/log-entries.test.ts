@@ -88,3 +88,11 @@ test("the SDK's lock and its release are one entry each, and leave no lease", ()
     await cluster.time.sleep(SETTLE_MS);
     expect([cluster.members[0]!.status().appliedIndex - before, cluster.lab.leases()]).toEqual([2, []]);
   }));
+
+test("a lock on the lease of a session is one entry, and so is each of several concurrent acquisitions", () =>
+  V1Cluster.run(async (cluster) => {
+    await cluster.request("POST", "/v1/leases", { id: "7", ttl: "15s" })(0);
+    expect(await entriesOf(cluster, () => cluster.request("POST", "/v1/locks/a?id=7", undefined, requestId(7))(0))).toBe(1);
+    const join = (id: number): Promise<Response> => cluster.request("POST", `/v1/locks/b?id=${id}&queue`, undefined, requestId(id))(0);
+    expect(await entriesOf(cluster, async () => (await Promise.all([1, 2, 3].map(join)))[0]!)).toBe(3);
+  }));

@@ -67,6 +67,14 @@ test.each<[string, (cluster: V1Cluster, token: string, parent: string) => Promis
   }),
 );
 
+test("a token for one request is refused for another, also after the member has verified it", () =>
+  V1Cluster.run(async (cluster) => {
+    const token = await attenuate(await issueToken(cluster), { act: { method: "GET", path: "/v1/kv/a" } });
+    const statusOf = async (method: string): Promise<number> =>
+      (await cluster.request(method, "/v1/kv/a", undefined, bearer(token))(0)).status;
+    expect([await statusOf("GET"), await statusOf("DELETE")]).toEqual([404, 401]);
+  }));
+
 test("a new leader that has not applied a revocation yet refuses the token", () =>
   V1Cluster.run(async (cluster) => {
     const token = await issueToken(cluster);

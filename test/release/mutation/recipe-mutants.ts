@@ -27,6 +27,36 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     detectedBy: { file: "core/access/scoped-verbs.test.ts", name: "lower the fence" },
   },
   {
+    id: "token-keeps-old-revocations",
+    what: "a token that has been used does not notice its revocation",
+    edits: [{ file: "core/access/revoked-tokens.ts", find: " || known.version !== version", replace: "" }],
+    detectedBy: { file: "test/integration/v1/missed-revocations.test.ts", name: "was revoked by itself" },
+  },
+  {
+    id: "verified-token-serves-any-request",
+    what: "a token for one request works for others once it is cached",
+    edits: [{ file: "core/access/authenticator.ts", find: " || !isValidFor(known, request)", replace: "" }],
+    detectedBy: { file: "test/integration/v1/missed-revocations.test.ts", name: "a token for one request" },
+  },
+  {
+    id: "lock-trusts-local-data",
+    what: "a member that has missed an acquisition grants the lock again",
+    edits: [{ file: "core/api/v1/operations/locks/free-lock.ts", find: "compare: [isEmpty(prefix)]", replace: "compare: []" }],
+    detectedBy: { file: "test/integration/v1/lagging-member.test.ts", name: "a lock was acquired" },
+  },
+  {
+    id: "lock-refused-by-local-data",
+    what: "a member that has missed a release refuses the lock",
+    edits: [{ file: "core/api/v1/operations/locks/free-lock.ts", find: "await lockHolder(context, params.name)", replace: "holder" }],
+    detectedBy: { file: "test/integration/v1/lagging-member.test.ts", name: "a lock was released" },
+  },
+  {
+    id: "refused-acquisition-keeps-entry",
+    what: "an acquisition that reports the lock as held stays in its wait queue",
+    edits: [{ file: "core/api/v1/idempotency/repeated-requests.ts", find: "run(Math.max(1, waitMs))", replace: "run(waitMs)" }],
+    detectedBy: { file: "test/integration/client/locks/refused-acquisitions.test.ts", name: "the outcome of joining is unknown" },
+  },
+  {
     id: "counter-forgets-request",
     what: "a repeated addition or take counts twice",
     edits: [{ file: "core/store/counters/counters.ts", find: "return ok ? {", replace: "return !ok ? {" }],
