@@ -356,7 +356,7 @@ export const failingJobsText = (count: number): string =>
   count === 1 ? "1 job has stopped or keeps failing" : `${count.toLocaleString("en")} jobs have stopped or keep failing`;
 
 /** Queues whose condition is not met. That is intended, so they are no warnings. */
-export function heldQueueLines({ heldQueues }: Pick<Incident, "heldQueues">): readonly IncidentLine[] {
+function heldQueueLines({ heldQueues }: Pick<Incident, "heldQueues">): readonly IncidentLine[] {
   const lines = (heldQueues?.first ?? []).map(({ name, waitsFor, behind, since }) => {
     const messages = `${behind.toLocaleString("en")} ${behind === 1 ? "message" : "messages"}`;
     return { what: `queue ${name}`, found: `its condition holds ${messages}${began(since)}, and waits for ${waitsFor}` };

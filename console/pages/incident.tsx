@@ -79,6 +79,7 @@ const ONLY_IN_FULL_REPORT: ReadonlySet<string> = new Set<keyof Report>([
   "failing",
   "held",
   "still",
+  "heldQueues",
   "incomplete",
   "jobs",
   "deadLetters",
@@ -343,6 +344,27 @@ function Details({ report }: { readonly report: Report }) {
             ))}
           </Table>
           <More list={still} pages={["queues", "config"]} />
+        </>
+      )}
+      {report.heldQueues !== undefined && (
+        <>
+          <h2>Queues that wait for their condition</h2>
+          <Table label="Queues that wait for their condition" columns={["Queue", "Waits for", { number: "Messages" }]}>
+            {report.heldQueues.first.map(({ name, waitsFor, behind }) => (
+              <tr key={name}>
+                <th scope="row">
+                  <Link to={`queues/${nameSegment(name)}`}>
+                    <Name text={name} />
+                  </Link>
+                </th>
+                <td class="long">
+                  <Name text={waitsFor} />
+                </td>
+                <td class="number">{behind.toLocaleString("en")}</td>
+              </tr>
+            ))}
+          </Table>
+          <More list={report.heldQueues} pages={["queues"]} />
         </>
       )}
       <UnusableServices title={`${unusableText(unasked.count)}, and no known caller`} list={unasked} />

@@ -5,8 +5,8 @@ import { useLive } from "../parts/keys/changes.ts";
 import { Empty, Failure, insteadOf } from "../parts/failure.tsx";
 import { Name } from "../parts/name.tsx";
 import { NextPart, partAfter } from "../parts/next-part.tsx";
-import { QUEUE_POLL_MS, QueueDetails, ageText } from "../parts/recipes/queue-details.tsx";
-import { type QueueState, queueStates } from "../parts/recipes/queue-states.ts";
+import { QueueDetails, ageText } from "../parts/recipes/queue-details.tsx";
+import { QUEUE_POLL_MS, type QueueState, queueStates } from "../parts/recipes/queue-states.ts";
 import { Table } from "../parts/table.tsx";
 import { Link } from "../router.tsx";
 
@@ -35,6 +35,12 @@ function AllQueues() {
                 <Link to={`queues/${nameSegment(name)}`}>
                   <Name text={name} />
                 </Link>
+                {state?.held !== undefined && (
+                  <small>
+                    {" "}
+                    waits for <Name text={state.held.waitsFor} />
+                  </small>
+                )}
               </th>
               {state === undefined ? <td colSpan={5}>unknown</td> : <Counts state={state} />}
             </tr>

@@ -2,28 +2,19 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { TargetAttempt, TargetState } from "../../../client/tiny.ts";
-import type { Bytes } from "../../../core/bytes/bytes.ts";
-import { STATE, queueKey } from "../../../core/recipes/queues/queue-keys.ts";
+import { queueKey } from "../../../core/recipes/queues/queue-keys.ts";
 import { send } from "../../api.ts";
-import { keySegment } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
-import { AsCurl } from "../action.tsx";
-import { Excerpt } from "../excerpt.tsx";
-import { Failure, Nothing, insteadOf } from "../failure.tsx";
+import { Failure, insteadOf } from "../failure.tsx";
 import { useLive } from "../keys/changes.ts";
 import { Name } from "../name.tsx";
-import { Table } from "../table.tsx";
-import { counted, duration } from "../units.ts";
+import { duration } from "../units.ts";
 import { FailedMessages } from "./failed-messages.tsx";
 import { type FailureCursor, readFailures } from "./failures.ts";
-import { type Message, bodyText } from "./messages.ts";
+import { MessageLists } from "./message-lists.tsx";
 import { PushAttempts } from "./push-attempts.tsx";
 import { PushTarget } from "./push-target.tsx";
-import { type QueueState, countRetries, getQueue as get, unlessUnknown } from "./queue-states.ts";
-
-/** Polling is needed because delays and visibility timeouts expire without a key change. */
-export const QUEUE_POLL_MS = 5_000;
-const PEEKED = 20;
+import { QUEUE_POLL_MS, type QueueState, countRetries, getQueue as get, unlessUnknown } from "./queue-states.ts";
 
 /** The age of the oldest message. */
 export const ageText = (ms: number | null): string => (ms === null ? "–" : duration(Math.round(ms / 1_000)));
@@ -31,17 +22,14 @@ export const ageText = (ms: number | null): string => (ms === null ? "–" : dur
 async function readQueue(name: string, cursors: readonly FailureCursor[], signal: AbortSignal) {
   const path = encodeURIComponent(name);
   const state = await send<QueueState>(get(path), signal);
-  const [messages, flying, retrying, condition, target] = await Promise.all([
-    send<readonly Message[]>(get(`${path}/messages?limit=${PEEKED}`), signal),
-    send<readonly Message[]>(get(`${path}/flight?limit=${PEEKED}`), signal),
+  const [retrying, target] = await Promise.all([
     countRetries(name, state, signal),
-    // Most queues have no condition, and no target.
-    send<{ readonly kind: string; readonly open: boolean }>(get(`${path}/condition`), signal).catch(unlessUnknown),
+    // Most queues have no target.
     send<TargetState>(get(`${path}/target`), signal).catch(unlessUnknown),
   ]);
   const attempts = target && (await send<readonly TargetAttempt[]>(get(`${path}/target/attempts`), signal).catch(unlessUnknown));
   const batch = await readFailures(name, { dead: state.dead, retries: retrying ?? 0 }, cursors.at(-1) ?? {}, signal);
-  return { state, messages, flying, retrying, batch, cursors, condition, target, attempts, asOf: state.revision };
+  return { state, retrying, batch, cursors, target, attempts, asOf: state.revision };
 }
 
 interface QueueDetailsProps {
@@ -63,7 +51,7 @@ export function QueueDetails({ name, list, children }: QueueDetailsProps) {
   const isPastEnd = cursors.length > 0 && polled.value?.batch.groups.length === 0;
   useEffect(() => void (isPastEnd && setCursors([])), [isPastEnd]);
   if (last === undefined) return insteadOf(polled, "the queue");
-  const { state, messages, flying, retrying, batch, condition, target, attempts = [] } = last;
+  const { state, retrying, batch, target, attempts = [] } = last;
   const reload = (): void => setReloads(reloads + 1);
   return (
     <>
@@ -74,12 +62,12 @@ export function QueueDetails({ name, list, children }: QueueDetailsProps) {
         </strong>
       </p>
       {error !== undefined && <Failure error={error} />}
-      {condition !== undefined && !condition.open && (
+      {state.held !== undefined && (
         <p class="notice" role="status">
-          Delivery is paused because the queue's condition ({condition.kind}) is not met.
+          The queue's condition holds back all deliveries. It waits for <Name text={state.held.waitsFor} />.
         </p>
       )}
-      {target === undefined && condition === undefined && state.visible + state.delayed + state.inFlight + state.dead === 0 && (
+      {target === undefined && state.held === undefined && state.visible + state.delayed + state.inFlight + state.dead === 0 && (
         <p class="notice">No queue of this name has a message or a push target. If you expect one, check the name.</p>
       )}
       <FailedMessages
@@ -95,26 +83,8 @@ export function QueueDetails({ name, list, children }: QueueDetailsProps) {
       {children}
       {target !== undefined && <PushTarget queue={name} target={target} onDone={reload} />}
       {attempts.length > 0 && <PushAttempts attempts={attempts} />}
-      <h2>Next messages</h2>
-      {messages.length === 0 ? <Nothing>There are no visible messages.</Nothing> : <Messages of="Next" messages={messages} />}
-      <Others shown={messages.length} count={state.visible} prefix={queueKey(name, STATE.visible)} />
-      <div class="bar">
-        <AsCurl call={get(`${encodeURIComponent(name)}/messages?limit=${PEEKED}`)} />
-      </div>
-      <h2>Messages in flight</h2>
-      {flying.length === 0 ? <Nothing>No consumer has a message now.</Nothing> : <Messages of="In flight" messages={flying} />}
-      <Others shown={flying.length} count={state.inFlight} prefix={queueKey(name, STATE.inFlight)} />
+      <MessageLists queue={name} revision={state.revision} />
     </>
-  );
-}
-
-/** Only dead letters and retries can be read page by page. The others are all in the keys of the queue. */
-function Others({ shown, count, prefix }: { readonly shown: number; readonly count: number; readonly prefix: Bytes }) {
-  if (shown === 0 || count <= shown) return null;
-  return (
-    <Nothing>
-      These are the first {shown} of {counted(count, "message")}. <Link to={`keys/tree/${keySegment(prefix)}`}>Show all as keys</Link>
-    </Nothing>
   );
 }
 
@@ -136,33 +106,5 @@ function Tiles({ state }: { readonly state: QueueState }) {
         <dd>{ageText(state.oldestAgeMs)}</dd>
       </div>
     </dl>
-  );
-}
-
-function Messages({ of, messages }: { readonly of: "Next" | "In flight"; readonly messages: readonly Message[] }) {
-  const more = of === "Next" ? [] : ["Consumer", "Returns in"];
-  return (
-    <Table label={`${of} messages`} columns={["ID", { number: "Priority" }, { number: "Deliveries" }, "Body", ...more]}>
-      {messages.map(({ id, body, deliveries, priority, consumer = "", until = 0 }) => (
-        <tr key={id} data-message={of}>
-          <th scope="row" class="mono">
-            {id}
-          </th>
-          <td class="number">{priority}</td>
-          <td class="number">{deliveries}</td>
-          <td class="mono long">
-            <Excerpt text={bodyText(body)} />
-          </td>
-          {of === "In flight" && (
-            <>
-              <td>
-                <Name text={consumer} />
-              </td>
-              <td>{duration(Math.max(0, Math.round((until - Date.now()) / 1_000)))}</td>
-            </>
-          )}
-        </tr>
-      ))}
-    </Table>
   );
 }

@@ -4,6 +4,9 @@ import { isQuorateError } from "../../../core/errors.ts";
 import { type ApiCall, send } from "../../api.ts";
 import { type Names, namesAt } from "./names-of.ts";
 
+/** Polling is needed because delays and visibility timeouts expire without a key change. */
+export const QUEUE_POLL_MS = 5_000;
+
 export type QueueState = ReplyOf<"GET /v1/queues/{name}">;
 
 /** @param path after `/v1/queues/` */

@@ -15,40 +15,43 @@ async function listAll(q: FullClient, options: FindMessagesOptions = {}): Promis
 }
 
 test("every message is listed once, by state and group, and is found by its ID after a compaction", () =>
-  V1Cluster.run(async (cluster) => {
-    const q = cluster.client();
-    const queue = q.queue("q");
-    const group = "kunde/ä~1";
-    await queue.configure({ maxDeliveries: 2 });
-    const taken = async (value: string, visibility: "1h" | "1s", more = {}) => {
-      await queue.put(value, more);
-      return (await queue.take({ visibility }))[0]!;
-    };
-    await (await taken("dead", "1h", { group })).nack({ dead: true, reason: "bad" });
-    const failing = await taken("failing", "1h", { group });
-    await failing.nack({ delay: "2h" });
-    await (await taken("retry", "1h")).nack({ delay: "3h" });
-    await taken("running", "1h", { group: `x~${group}` });
-    await (await taken("timed out twice", "1h")).nack({ delay: "0s" });
-    await queue.take({ visibility: "1s" });
-    await taken("timed out", "1s");
-    const [blocked] = await queue.putAll(["blocked 1", "blocked 2"], { group });
-    await queue.put("due", { delay: "1s", priority: 1 });
-    await queue.put("later", { delay: "1h", group });
-    await cluster.time.sleep(2_000);
-    await cluster.lab.compact();
+  V1Cluster.run(
+    async (cluster) => {
+      const q = cluster.client();
+      const queue = q.queue("q");
+      const group = "kunde/ä~1";
+      await queue.configure({ maxDeliveries: 2 });
+      const taken = async (value: string, visibility: "1h" | "1s", more = {}) => {
+        await queue.put(value, more);
+        return (await queue.take({ visibility }))[0]!;
+      };
+      await (await taken("dead", "1h", { group })).nack({ dead: true, reason: "bad" });
+      const failing = await taken("failing", "1h", { group });
+      await failing.nack({ delay: "2h" });
+      await (await taken("retry", "1h")).nack({ delay: "3h" });
+      await taken("running", "1h", { group: `x~${group}` });
+      await (await taken("timed out twice", "1h")).nack({ delay: "0s" });
+      await queue.take({ visibility: "1s" });
+      await taken("timed out", "1s");
+      const [blocked] = await queue.putAll(["blocked 1", "blocked 2"], { group });
+      await queue.put("due", { delay: "1s", priority: 1 });
+      await queue.put("later", { delay: "1h", group });
+      await cluster.time.sleep(2_000);
+      await cluster.lab.compact();
 
-    const delayed = ["delayed later", "retrying failing", "retrying retry"];
-    const visible = ["due", "timed out", "blocked 1", "blocked 2"].map((value) => `visible ${value}`);
-    expect(await listAll(q)).toEqual(["inFlight running", ...delayed, ...visible, "dead dead", "dead timed out twice"]);
-    expect(await listAll(q, { state: "retrying" })).toEqual(delayed.slice(1));
-    expect(await listAll(q, { state: "retrying", group })).toEqual([delayed[1]]);
-    expect(await listAll(q, { group })).toEqual([...delayed.slice(0, 2), ...visible.slice(2), "dead dead"]);
-    for (const { cursor: _, ...listed } of await queue.messages()) expect(await queue.message(listed.id)).toEqual(listed);
-    expect(await queue.message(blocked!)).toMatchObject({ group, waits: [{ reason: "group", behind: failing.id }] });
-    expect(await queue.dead.list()).toMatchObject([{ reason: "bad" }, { reason: "maxDeliveries", failedAtMs: expect.any(Number) }]);
-    await expect(queue.messages({ state: "visible", after: blocked })).rejects.toMatchObject({ reason: "badField" });
-  }));
+      const delayed = ["delayed later", "retrying failing", "retrying retry"];
+      const visible = ["due", "timed out", "blocked 1", "blocked 2"].map((value) => `visible ${value}`);
+      expect(await listAll(q)).toEqual(["inFlight running", ...delayed, ...visible, "dead dead", "dead timed out twice"]);
+      expect(await listAll(q, { state: "retrying" })).toEqual(delayed.slice(1));
+      expect(await listAll(q, { state: "retrying", group })).toEqual([delayed[1]]);
+      expect(await listAll(q, { group })).toEqual([...delayed.slice(0, 2), ...visible.slice(2), "dead dead"]);
+      for (const { cursor: _, ...listed } of await queue.messages()) expect(await queue.message(listed.id)).toEqual(listed);
+      expect(await queue.message(blocked!)).toMatchObject({ group, waits: [{ reason: "group", behind: failing.id }] });
+      expect(await queue.dead.list()).toMatchObject([{ reason: "bad" }, { reason: "maxDeliveries", failedAtMs: expect.any(Number) }]);
+      await expect(queue.messages({ state: "visible", after: blocked })).rejects.toMatchObject({ reason: "badField" });
+    },
+    { allow: ["queues:q:manage"] },
+  ));
 
 test("pages cover any number of delayed messages that are due", () =>
   V1Cluster.run(async (cluster) => {

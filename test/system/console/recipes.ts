@@ -93,7 +93,16 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       await lab().confirm(lab().button("Purge dead letters …"), "Purge");
       await page.getByText("There are no dead letters.").waitFor();
       await jobs.condition.set({ kind: "manual", open: false, mode: "latch" });
-      await page.getByText("Delivery is paused because the queue's condition (manual) is not met.").waitFor();
+      await page.getByText("It waits for someone to open or remove its condition.").waitFor();
+      const id = await jobs.put("held", { group: "customer" });
+      const found = page.locator("tr[data-message=Found]");
+      await page.getByLabel("Group", { exact: true }).fill("customer");
+      await lab().button("Find").click();
+      await found.getByText("the condition of its queue").waitFor();
+      await page.getByLabel("Message ID").fill(id);
+      await lab().button("Find").click();
+      await jobs.purge();
+      await page.getByText("This message has finished or was removed.").waitFor();
     });
 
     test("configuration shows values and consumers, does not overwrite concurrent changes, and can be rolled back", async () => {
