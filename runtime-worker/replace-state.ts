@@ -6,6 +6,7 @@
  * namespace keeps its IDs. If the snapshot is its own, it also keeps its users and revocations (kept-access.ts).
  */
 import { createHash } from "node:crypto";
+import { RestoredSubjects } from "../adapters/durable-object-storage/restored-subjects.ts";
 import { RestoredVersions, adoptRestored, dropRestored } from "../adapters/durable-object-storage/restored-versions.ts";
 import { SqlLeaseDeadlines } from "../adapters/durable-object-storage/sql-lease-deadlines.ts";
 import { SqlStateStorage } from "../adapters/durable-object-storage/sql-state-storage.ts";
@@ -81,7 +82,7 @@ async function replace(
     if (stores++ > 0) throw errUnsupported("the snapshot contains namespaces: save and restore each one alone");
     return new RestoredVersions(storage.sql, options, raise.bump === 0 && replica.store.revision <= options.revision);
   };
-  const read = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf);
+  const read = await readSnapshotInto(unsealing(file, createHash("sha256")), sinkOf, false, new RestoredSubjects(storage.sql));
   const { header, versions, leases, sessions, subjects, auth: savedAuth } = read;
   const { revision: revisionBefore, clockMs, rules, index } = header;
   const jobOptions = { revision: revisionBefore, isCopy: await isCopy(header.clusterId) };

@@ -8,6 +8,8 @@ import { likelyCommand } from "../../test/support/random/likely-command.ts";
 import { sqliteStorage } from "../../test/support/workers/sqlite-storage.ts";
 import { BUFFER_COPIER } from "../../runtime-node/process/buffer-copier.ts";
 import { LIVE, REVISIONS, VERSIONS, wholeSection } from "./entries.ts";
+import { COUNTER_STATE_VERSION } from "../../core/store/state-machine-version.ts";
+import { RestoredSubjects } from "./restored-subjects.ts";
 import { RestoredVersions, adoptRestored, dropRestored } from "./restored-versions.ts";
 import { SqlStateStorage } from "./sql-state-storage.ts";
 
@@ -53,6 +55,35 @@ test.each([1, 2, 3, 4, 5, 6])("rows and totals match an in-memory restore, sampl
     expect(tables.versions.totals()).toEqual(inMemory.versions.totals());
     tables.versions.check();
   }
+});
+
+test("subjects are staged, and replace those of the store", async () => {
+  const stateWith = (prefix: string, count: number, storage?: SqlStateStorage): StateMachine => {
+    const state = new StateMachine({ quotaBytes: 1e9, ...(storage && { storage }) });
+    const rule = { n: 1, reserve: 1, rate: { limit: 1, perMs: 1_000, burst: 1 }, mayOverride: false };
+    const takes = Array.from({ length: count }, (_, n) => ({ kind: "take", key: `/quorate/limits/${prefix}/${n}`, ...rule }));
+    const applyAll = (): void => {
+      for (const body of [{ kind: "rules", rules: COUNTER_STATE_VERSION }, ...takes])
+        state.apply({ ...body, time: 1 } as Command, { index: state.appliedIndex + 1, term: 1 });
+    };
+    state.within((work) => work(), applyAll);
+    return state;
+  };
+  const [saved, db] = [stateWith("saved", 520), sqliteStorage()];
+  stateWith("former", 3, new SqlStateStorage(db));
+  const chunks = [...saved.freeze({ clusterId: "7", index: 521, term: 1 }).chunks()];
+  const read = await readSnapshotInto(
+    chunks,
+    (options) => new RestoredVersions(db.sql, options, true),
+    false,
+    new RestoredSubjects(db.sql),
+  );
+  adoptRestored(db);
+  const storage = new SqlStateStorage(db);
+  storage.load();
+  storage.subjects.adopt(read.subjects);
+  storage.subjects.check();
+  expect([...storage.subjects.rows()]).toEqual(saved.state.subjects.rows());
 });
 
 test("the staging tables of an interrupted restore are dropped", async () => {

@@ -19,6 +19,7 @@ import { type StoredRevision, encodeChanges, writeRevisionRows } from "./revisio
 import { createTables, resetToRows } from "./schema.ts";
 import type { SqlDatabase, SqlTransactions } from "./sql-database.ts";
 import type { VersionTotals } from "./sql-version-store.ts";
+import { RESTORED_SUBJECTS } from "./restored-subjects.ts";
 import { Tables } from "./tables.ts";
 
 /** Tables that are replaced as a whole. */
@@ -47,11 +48,11 @@ function staging(sql: SqlDatabase): SqlDatabase {
 export function dropRestored(sql: SqlDatabase): void {
   const [left] = sql.exec("SELECT name FROM sqlite_master WHERE name LIKE 'restored!_%' ESCAPE '!' LIMIT 1").toArray();
   if (left === undefined) return;
-  for (const table of [CHANGES, ...REPLACED.map((name) => PREFIX + name)]) sql.exec(`DROP TABLE IF EXISTS ${table}`);
+  for (const table of [CHANGES, RESTORED_SUBJECTS, ...REPLACED.map((name) => PREFIX + name)]) sql.exec(`DROP TABLE IF EXISTS ${table}`);
 }
 
 /**
- * Replaces the versions in use, and discards leases, deadlines and sessions. Call this in a transaction, then open the storage again and
+ * Replaces the versions in use, and discards leases, deadlines, sessions and subjects. Call this in a transaction, then open the storage again and
  * correct its totals.
  */
 export function adoptRestored(db: SqlTransactions): void {
@@ -63,7 +64,7 @@ export function adoptRestored(db: SqlTransactions): void {
     sql.exec(`DROP TABLE ${table}`);
     sql.exec(`ALTER TABLE ${PREFIX}${table} RENAME TO ${table}`);
   }
-  dropRestored(sql);
+  sql.exec(`DROP TABLE IF EXISTS ${CHANGES}`);
 }
 
 export class RestoredVersions implements VersionSink<VersionTotals> {

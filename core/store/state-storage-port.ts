@@ -180,10 +180,21 @@ export interface SubjectTotals {
   readonly hash: number;
 }
 
-/** What the subjects of rate limits have in use. See counters/counters.ts. */
-export interface SubjectTable {
+/** Subjects that need not fit into memory. */
+export interface SubjectList {
   /** O(1). Later changes do not modify the result. */
   readonly totals: SubjectTotals;
+  /** In the order of their keys. */
+  rows(): Iterable<SubjectRow>;
+}
+
+/** Receives the subjects of a snapshot, in the order of their keys. */
+export interface SubjectSink extends SubjectList {
+  set(row: SubjectRow): void;
+}
+
+/** What the subjects of rate limits have in use. See counters/counters.ts. */
+export interface SubjectTable extends SubjectList {
   get(key: Bytes): SubjectRow | undefined;
   /** Adds a row, or replaces the one with its key. */
   set(row: SubjectRow): void;
@@ -192,10 +203,10 @@ export interface SubjectTable {
   keyFrom(key: Bytes): Bytes | undefined;
   /** The row with the lowest `dueMs`, and among those the lowest key, unless that time is after `nowMs`. */
   firstDue(nowMs: number): SubjectRow | undefined;
-  /** A new array of all rows, in the order of their keys. */
-  rows(): SubjectRow[];
-  /** Replaces all content with that of a snapshot. `read` is an in-memory table, which this consumes. */
-  adopt(read: SubjectTable): void;
+  /** Returns a view that does not change while the table continues to work. Release it afterwards. */
+  freeze(): SubjectList & { release(): void };
+  /** Replaces all content with that of a snapshot, which must not be used afterwards. */
+  adopt(read: SubjectList): void;
   /** Recomputes all incremental values. O(n). @throws InvariantError */
   check(): void;
 }

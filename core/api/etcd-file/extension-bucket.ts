@@ -4,7 +4,6 @@
  * fully restored here.
  */
 import type { AuthState } from "../../store/auth/auth-state.ts";
-import { totalsOf } from "../../store/counters/subject-table.ts";
 import { frozenHash } from "../../store/hash.ts";
 import { MemoryVersionStore } from "../../store/mvcc/memory-version-store.ts";
 import { registryHash } from "../../store/namespace-registry.ts";
@@ -18,7 +17,7 @@ export const EXTENSION_BUCKET = "quorate";
 export function extensionStateOf(source: SnapshotSource): SnapshotSource | null {
   const { sessions, subjects, namespaces, clockMs, rules, registry = [] } = source;
   const tokenKey = source.auth?.tokenKey;
-  if ([sessions, subjects, namespaces, registry].every(({ length }) => length === 0) && tokenKey === undefined) return null;
+  if (sessions.length + subjects.totals.size + namespaces.length + registry.length === 0 && tokenKey === undefined) return null;
   const auth: AuthState | null = tokenKey === undefined ? null : { enabled: false, revision: 1, users: [], roles: [], tokenKey };
   const table = new MemorySessionTable();
   for (const row of sessions) table.add(row);
@@ -32,7 +31,7 @@ export function extensionStateOf(source: SnapshotSource): SnapshotSource | null 
     leases: [],
     alarms: [],
     sessions: table,
-    subjects: totalsOf(subjects),
+    subjects: subjects.totals,
     auth,
     rules,
     namespaces: namespaces.map(([name, within]) => [name, within.hash]),

@@ -4,7 +4,7 @@ import { assert } from "../../invariant.ts";
 import { CountedTree } from "../mvcc/counted-tree.ts";
 import type { KeyBounds } from "../mvcc/key-range.ts";
 import { finishHash, hashBytes, hashNumber } from "../mvcc/version.ts";
-import type { SubjectRow, SubjectTable, SubjectTotals } from "../state-storage-port.ts";
+import type { SubjectList, SubjectRow, SubjectTable, SubjectTotals } from "../state-storage-port.ts";
 
 /** Memory of a subject besides its key and its usages, in bytes. */
 const SUBJECT_OVERHEAD_BYTES = 200;
@@ -25,16 +25,11 @@ export function withRow({ size, bytes, hash }: SubjectTotals, { key, dueMs, usag
   };
 }
 
-/** The totals of some rows. O(n). */
-export function totalsOf(rows: Iterable<SubjectRow>): SubjectTotals {
-  let totals = NO_SUBJECTS;
-  for (const row of rows) totals = withRow(totals, row, 1);
-  return totals;
-}
-
 /** Recomputes the totals of a table. @param indexed the number of entries in its index by time @throws InvariantError */
 export function checkTotals(table: SubjectTable, indexed: number): void {
-  const [found, kept] = [JSON.stringify(totalsOf(table.rows())), JSON.stringify(table.totals)];
+  let totals = NO_SUBJECTS;
+  for (const row of table.rows()) totals = withRow(totals, row, 1);
+  const [found, kept] = [JSON.stringify(totals), JSON.stringify(table.totals)];
   assert(found === kept, () => `the subjects add up to ${found}, but the table has ${kept}`);
   assert(indexed === table.totals.size, () => `there are ${table.totals.size} subjects, but ${indexed} are due at some time`);
 }
@@ -100,7 +95,12 @@ export class MemorySubjectTable implements SubjectTable {
     return this.#byKey.entriesFrom(EMPTY, Infinity);
   }
 
-  adopt(read: SubjectTable): void {
+  freeze(): SubjectList & { release(): void } {
+    const rows = this.rows();
+    return { totals: this.totals, rows: () => rows, release: () => {} };
+  }
+
+  adopt(read: SubjectList): void {
     assert(read instanceof MemorySubjectTable, () => "snapshots are read into in-memory tables");
     this.totals = read.totals;
     this.#byKey = read.#byKey;

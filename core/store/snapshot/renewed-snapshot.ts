@@ -59,7 +59,7 @@ export function renewedSnapshot(
     leases: leases.all(),
     alarms: [],
     sessions: [...sessions.rows()],
-    subjects: subjects.rows(),
+    subjects,
     auth: auth === null ? null : (JSON.parse(auth) as AuthState),
     clockMs,
     rules,

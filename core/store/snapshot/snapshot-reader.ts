@@ -19,6 +19,7 @@ import { LIMIT_NAMES, type NamespaceLimits } from "../namespace-limits.ts";
 import { type NamespaceRecord, registryHash } from "../namespace-registry.ts";
 import { FIRST_STATE_VERSION, LATEST_STATE_VERSION } from "../state-machine-version.ts";
 import { MemorySessionTable } from "../sessions.ts";
+import type { SubjectSink } from "../state-storage-port.ts";
 import { type Frame, FrameSplitter } from "./snapshot-frames.ts";
 import { RevisionReader, readVersion } from "./snapshot-rows.ts";
 import {
@@ -74,13 +75,15 @@ const intoMemory: SinkFactory<LoadedVersions> = (options) => new VersionLoader(o
 /**
  * Like `readSnapshot`, with a custom sink for versions that may not fit into memory. They are only valid once this has returned.
  * @param sinkOf called once for each store, before its first version
+ * @param subjects for those of the outermost store. Default: in memory
  */
 export async function readSnapshotInto<V extends { readonly hash: number }>(
   chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
   sinkOf: SinkFactory<V>,
   isLocal = false,
+  subjects?: SubjectSink,
 ): Promise<SnapshotState<V>> {
-  const reader = new SnapshotReader(sinkOf, isLocal);
+  const reader = new SnapshotReader(sinkOf, isLocal, subjects);
   for await (const chunk of chunks) reader.add(chunk);
   return reader.finish();
 }
@@ -147,8 +150,8 @@ class SnapshotReader<V extends { readonly hash: number }> {
   readonly #state: StateReader<V>;
   readonly #cutter = new FrameSplitter();
 
-  constructor(sinkOf: SinkFactory<V>, isLocal: boolean) {
-    this.#state = new StateReader(sinkOf, isLocal);
+  constructor(sinkOf: SinkFactory<V>, isLocal: boolean, subjects: SubjectSink = new MemorySubjectTable()) {
+    this.#state = new StateReader(sinkOf, isLocal, subjects);
   }
 
   add(chunk: Uint8Array): void {
@@ -177,14 +180,15 @@ class StateReader<V extends { readonly hash: number }> {
   #deletions: CompactedDeletions | undefined;
   #ended = false;
   readonly #sessions = new MemorySessionTable();
-  readonly #subjects = new MemorySubjectTable();
+  readonly #subjects: SubjectSink;
   #auth: string | null = null;
   readonly #namespaces = new Map<string, SnapshotReader<V>>();
   readonly #registry: NamespaceRecord[] = [];
   readonly #isLocal: boolean;
 
-  constructor(sinkOf: SinkFactory<V>, isLocal: boolean) {
+  constructor(sinkOf: SinkFactory<V>, isLocal: boolean, subjects: SubjectSink) {
     this.#sinkOf = sinkOf;
+    this.#subjects = subjects;
     this.#isLocal = isLocal;
   }
 

@@ -48,7 +48,7 @@ import {
   SNAPSHOT_CHUNK_BYTES,
   type SnapshotContent,
 } from "./snapshot.ts";
-import type { SessionRow, Lease, SubjectRow } from "../state-storage-port.ts";
+import type { SessionRow, Lease, SubjectList } from "../state-storage-port.ts";
 
 /** Size at which a frame is completed, in bytes. A single large value can exceed it. */
 const FRAME_BYTES = 128 * 1024;
@@ -253,17 +253,16 @@ function* sessionFrames(sessions: readonly SessionRow[], counts: Counts): Genera
   }
 }
 
-function* subjectFrames(subjects: readonly SubjectRow[], counts: Counts): Generator<Uint8Array, void, void> {
-  for (let at = 0; at < subjects.length;) {
-    const frame = startFrame();
-    for (; at < subjects.length && frame.length < FRAME_BYTES; at++) {
-      const { key, dueMs, usages } = subjects[at]!;
-      frame.bytes(key);
-      frame.number(dueMs);
-      frame.bytes(usages);
-    }
-    yield endFrame(SUBJECTS, frame, counts);
+function* subjectFrames(subjects: SubjectList, counts: Counts): Generator<Uint8Array, void, void> {
+  if (subjects.totals.size === 0) return;
+  const frame = startFrame();
+  for (const { key, dueMs, usages } of subjects.rows()) {
+    if (frame.length >= FRAME_BYTES) yield takeFrame(SUBJECTS, frame, counts);
+    frame.bytes(key);
+    frame.number(dueMs);
+    frame.bytes(usages);
   }
+  yield takeFrame(SUBJECTS, frame, counts);
 }
 
 function* registryFrames(records: readonly NamespaceRecord[], counts: Counts): Generator<Uint8Array, void, void> {

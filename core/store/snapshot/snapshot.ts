@@ -12,7 +12,6 @@
 import { ascii } from "../../bytes/bytes.ts";
 import type { Alarm } from "../command.ts";
 import type { AuthState } from "../auth/auth-state.ts";
-import type { MemorySubjectTable } from "../counters/subject-table.ts";
 import type { FrozenHash } from "../hash.ts";
 import type { MemoryLeaseTable } from "../lease/lease-table.ts";
 import type { FrozenVersions, SnapshotVersions } from "../mvcc/frozen-versions.ts";
@@ -20,7 +19,7 @@ import type { LoadedVersions } from "../mvcc/store-parts.ts";
 import type { VersionStream } from "../mvcc/version-stream.ts";
 import type { NamespaceRecord } from "../namespace-registry.ts";
 import type { MemorySessionTable } from "../sessions.ts";
-import type { SessionRow, Lease, SubjectRow } from "../state-storage-port.ts";
+import type { SessionRow, Lease, SubjectList } from "../state-storage-port.ts";
 
 export const SNAPSHOT_FORMAT = 1;
 /** Supports sessions, users and roles. */
@@ -87,8 +86,7 @@ export interface SnapshotContent {
   readonly alarms: readonly Alarm[];
   /** Least recently used first. */
   readonly sessions: readonly SessionRow[];
-  /** In the order of their keys. */
-  readonly subjects: readonly SubjectRow[];
+  readonly subjects: SubjectList;
   /** The result of `AuthStore.freeze`. */
   readonly auth: AuthState | null;
   readonly clockMs: number;
@@ -117,7 +115,7 @@ export interface SnapshotState<V = LoadedVersions> {
   readonly leases: MemoryLeaseTable;
   readonly alarms: Alarm[];
   readonly sessions: MemorySessionTable;
-  readonly subjects: MemorySubjectTable;
+  readonly subjects: SubjectList;
   readonly auth: string | null;
   /** By name. */
   readonly namespaces: ReadonlyMap<string, SnapshotState<V>>;

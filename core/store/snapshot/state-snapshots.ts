@@ -2,7 +2,6 @@
 import { errStateReplaced } from "../../errors.ts";
 import { assert, verify } from "../../invariant.ts";
 import { frozenHash } from "../hash.ts";
-import type { FrozenVersions } from "../mvcc/frozen-versions.ts";
 import { readable } from "./snapshot-reader.ts";
 import { writeSnapshot } from "./snapshot-writer.ts";
 import type { SnapshotHeader, SnapshotPosition, SnapshotSource, SnapshotState, StateWriter } from "./snapshot.ts";
@@ -26,6 +25,8 @@ export interface ForeignState extends Omit<SnapshotState, "header"> {
   readonly header: Pick<SnapshotHeader, "index" | "clockMs" | "rules"> & Partial<Pick<SnapshotHeader, "hash">>;
 }
 
+type Releasable = Pick<FrozenState, "release">;
+
 const writeReadable: StateWriter = (source) => readable(writeSnapshot(source));
 
 /** Writes a snapshot for the disk of a member. */
@@ -33,12 +34,12 @@ export const writeForMembers: StateWriter = (source) => readable(writeSnapshot(s
 
 /** See `StateMachine.freeze`. */
 export function freezeState(state: StoreState, position: SnapshotPosition): FrozenState {
-  const frozen: FrozenVersions[] = [];
+  const frozen: Releasable[] = [];
   const source = sourceOf(state, position, frozen);
   const { replacements } = state;
   return {
     chunks: (write = writeReadable) => unlessReplaced(state, replacements, write(source)),
-    release: () => frozen.forEach((versions) => versions.release()),
+    release: () => frozen.forEach((part) => part.release()),
   };
 }
 
@@ -51,10 +52,11 @@ function* unlessReplaced(state: StoreState, before: number, chunks: Iterable<Uin
   }
 }
 
-/** @param frozen collects the frozen versions of the store and its namespaces */
-function sourceOf(state: StoreState, position: SnapshotPosition, frozen: FrozenVersions[]): SnapshotSource {
+/** @param frozen collects the frozen parts of the store and its namespaces */
+function sourceOf(state: StoreState, position: SnapshotPosition, frozen: Releasable[]): SnapshotSource {
   const versions = state.versions.freeze();
-  frozen.push(versions);
+  const subjects = state.subjects.freeze();
+  frozen.push(versions, subjects);
   const leases = state.leases.all();
   const auth = state.auth.freeze();
   const namespaces = state.namespaces
@@ -68,7 +70,7 @@ function sourceOf(state: StoreState, position: SnapshotPosition, frozen: FrozenV
     leases,
     alarms: state.alarms.all,
     sessions: [...state.sessions.rows()],
-    subjects: state.subjects.rows(),
+    subjects,
     auth,
     clockMs,
     rules,

@@ -233,7 +233,8 @@ test("subjects that have filled the quota expire, although no take is accepted",
   expect([count > 5, await takeOne(member, "late")]).toEqual([true, 507]);
   for (let n = 0; n < 3; n++) {
     advance(60_000);
-    await statusOf(member, "GET", "/v1/kv/a");
+    member.runMaintenance();
+    await until("its commands are applied", () => member.replica.pendingProposals === 0);
   }
   expect([await takeOne(member, "late"), countSubjects(member)]).toEqual([200, 1]);
 });

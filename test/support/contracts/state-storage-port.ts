@@ -16,7 +16,7 @@ import {
   SESSION_IDLE_MS_MAX,
 } from "../../../core/store/sessions.ts";
 import type { StateWriter } from "../../../core/store/snapshot/snapshot.ts";
-import type { LeaseTable, SessionTable, StateStorage } from "../../../core/store/state-storage-port.ts";
+import type { LeaseTable, SessionTable, StateStorage, SubjectList, SubjectRow } from "../../../core/store/state-storage-port.ts";
 import { COUNTER_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
 import { StateMachine } from "../../../core/store/state-machine.ts";
 import { likelyCommand } from "../random/likely-command.ts";
@@ -180,22 +180,28 @@ export function stateStorageContract(name: string, setup: () => StorageUnderTest
       expect(versions.reclaimable(1, { after: 700, upTo: 700 }).bytes).toBe(0);
     });
 
-    test("subjects of rate limits are the same as in memory, also after a restart and in a restored state", async () => {
+    test("subjects of rate limits are the same as in memory, also when frozen, after a restart and in a restored state", async () => {
       const { storage, transaction = atOnce, reopen, maintain } = setup();
       const [state, model] = [new StateMachine({ ...QUOTA, storage }), new StateMachine(QUOTA)];
       for (const one of [state, model]) run(one, [[{ kind: "rules", rules: COUNTER_STATE_VERSION }, undefined]], transaction);
       const random = new RandomLog(1, model);
       const sizes = new Set<number>();
+      const frozen: [SubjectList, SubjectRow[]][] = [];
       for (let n = 0; n < 400 || model.counters.subjects.size === 0; n++) {
         const { command, ...position } = random.next();
         state.within(transaction, () => expect(state.apply(command, position)).toEqual(model.apply(command, position)));
         if (n > 200) maintain?.(storage);
         sizes.add(model.counters.subjects.size);
+        if (n % 20 === 0) frozen.push([state.state.subjects.freeze(), [...model.state.subjects.rows()]]);
       }
+      for (const [view, rows] of frozen) expect([...view.rows()]).toEqual(rows);
       const other = setup();
       const restored = new StateMachine({ ...QUOTA, storage: other.storage });
       await restored.restore(inChunks(snapshotOf(model)), other.transaction);
-      const subjectsOf = (one: StateMachine) => (one.check(), [one.hash(), one.state.subjects.rows(), one.counters.subjectFrom(b("/"))]);
+      const subjectsOf = (one: StateMachine) => (
+        one.check(),
+        [one.hash(), [...one.state.subjects.rows()], one.counters.subjectFrom(b("/"))]
+      );
       const all = [state, restored, reopen === undefined ? state : new StateMachine({ ...QUOTA, storage: reopen() })];
       expect(all.map(subjectsOf)).toEqual(all.map(() => subjectsOf(model)));
       expect(sizes.size).toBeGreaterThan(3);

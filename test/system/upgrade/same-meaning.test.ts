@@ -132,6 +132,7 @@ const RECORDED: Readonly<Record<number, string>> = {
   6: "612ab8c0e804a0bcad3ca35325c76945777efa5bac79c29d2317b0f27595b4dc",
   7: "cd3043dbbd65cdab86e65732ef9a171d72a388e560a125da4d380b2e513decb0",
   8: "3f4f905d2e6d2854d86169b463298b7f6bccb171d5e43aa6ad4f59fd7310c641",
+  9: "149f235717327f796c43f1934d0664d1e5a8677a74c69a631e11bde3bdb48ade",
 };
 
 /** Lets most transactions grant or revoke a lease of the random log, or record a request. */

@@ -4,7 +4,7 @@
  */
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { mayRead } from "../../../access/authorised-member.ts";
-import { type QuorateError, errContended, isQuorateError, isReason } from "../../../errors.ts";
+import { type QuorateError, errContended, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
 import { notDeleted, notWrittenAfter } from "../../../recipes/counters/counter-shards.ts";
 import { withPermit } from "../../../recipes/permits.ts";
 import { extrasOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
@@ -49,9 +49,11 @@ const CONTENDED_RETRY_MS = 100;
 
 /** @returns undefined if the hold has ended, and nothing was written */
 export function compareAndSwap(delivery: HeldDelivery): Promise<ApiReply | undefined> {
-  const { member, services } = delivery.call;
+  const { member, request, services } = delivery.call;
   const { store } = services.member;
   return withPermit(services.host, `write ${delivery.command.key}`, async () => {
+    // Under overload, the queue would otherwise consist of requests that have timed out.
+    if (request.isGone?.() === true) throw errWaitCanceled();
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       // The first attempt needs no barrier, because its comparisons confirm everything that it has read.
       if (attempt > 0) await member.readBarrier();
