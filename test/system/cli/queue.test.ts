@@ -39,7 +39,7 @@ test("says why a message waits, given its ID or its group", async () => {
 test("sets, shows and removes a condition", async () => {
   await q.queue("batch").put("work");
   const awaited = 'waits for the key "index/built" to exist';
-  for (const command of ["queue condition set batch --key index/built", "queue state batch", "queue list", "doctor"])
+  for (const command of ["queue condition set batch --exists index/built", "queue state batch", "queue list", "doctor"])
     expect(await quorate(command)).toContain(awaited);
   await quorate("queue condition remove batch");
   expect(await q.queue("batch").take()).toHaveLength(1);

@@ -7,7 +7,7 @@ import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { shownLine } from "./target-output.ts";
 
 interface SetFlags {
-  readonly key?: string;
+  readonly exists?: string;
   readonly size?: string;
   readonly group?: string;
   readonly has?: string;
@@ -22,12 +22,12 @@ export function conditionCommand(): Command {
 
 function set(): Command {
   const command = newCommand("set", "set the condition of a queue, and print what it waits for", [
-    "queue condition set batch --key index/built",
+    "queue condition set batch --exists index/built",
     "queue condition set batch --group workers --size 3",
     "queue condition set batch --size 100 --cycle",
   ])
     .argument("<queue>", "name of the queue")
-    .option("--key <KEY>", "open when this key exists")
+    .option("--exists <KEY>", "open when this key exists")
     .option("--size <N>", "open when this many messages are visible; with --group, when the group has this many members")
     .option("--group <NAME>", "the group whose members --size counts")
     .option("--has <NAME>", "open when a message with this name is due")
@@ -44,9 +44,9 @@ function set(): Command {
 }
 
 /** @throws CommandError */
-function gateOf({ key, size, group, has, manual, cycle, open = false }: SetFlags): Gate {
+function gateOf({ exists: key, size, group, has, manual, cycle, open = false }: SetFlags): Gate {
   if ([key, size, has, manual].filter((one) => one !== undefined).length !== 1 || (group !== undefined && size === undefined))
-    throw new CommandError("give exactly one of --key, --size, --has and --manual, and --group only with --size", EXIT.usage);
+    throw new CommandError("give exactly one of --exists, --size, --has and --manual, and --group only with --size", EXIT.usage);
   const common = { open, mode: cycle === true ? "cycle" : "latch" } as const;
   if (key !== undefined) return { kind: "key", key, ...common };
   if (has !== undefined) return { kind: "has", item: has, ...common };

@@ -33,7 +33,7 @@ export function command(): Command {
     "queue state mails",
     "queue show mails 00000000000000000042    # why it waits",
     "queue messages mails --group customer-7",
-    "queue condition set mails --key index/built",
+    "queue condition set mails --exists index/built",
     "queue dead list mails",
     "queue delete mails",
   ]);
