@@ -4,7 +4,6 @@ import { utf8Encode } from "../../core/bytes/utf8.ts";
 import { keyAt, keySegment, decodeIfUtf8 } from "../key-value.ts";
 import { KeyEditor } from "../parts/keys/key-editor.tsx";
 import { KeyList } from "../parts/keys/key-list.tsx";
-import { LiveChanges } from "../parts/keys/live-changes.tsx";
 import { NewItem } from "../parts/keys/new-item.tsx";
 import { onDemand } from "../parts/on-demand.tsx";
 import { Tabs } from "../parts/tabs.tsx";
@@ -13,6 +12,7 @@ const FORMS = { tree: "Folders", list: "List", live: "Live", search: "Search" } 
 type View = keyof typeof FORMS;
 
 const KeySearch = onDemand(async () => (await import("../parts/keys/key-search.tsx")).KeySearch);
+const LiveChanges = onDemand(async () => (await import("../parts/keys/live-changes.tsx")).LiveChanges);
 
 /** Paths: `keys/tree/PREFIX`, `keys/list/PREFIX`, `keys/live/PREFIX`, `keys/search/TEXT`, `keys/key/KEY`. */
 export function Keys({ rest }: { readonly rest: string }) {
@@ -33,7 +33,7 @@ export function Keys({ rest }: { readonly rest: string }) {
         />
       </Tabs>
       {shown === "search" && <KeySearch key="search" rest={at} />}
-      {shown === "live" && <LiveChanges key={at} prefix={prefix} />}
+      {shown === "live" && <LiveChanges key={at} rest={at} />}
       {(shown === "tree" || shown === "list") && <KeyList key={shown + at} prefix={prefix} isTree={shown === "tree"} />}
     </>
   );

@@ -149,7 +149,8 @@ interface EntriesProps {
 /** Each member has its own log of the cluster's events. */
 function SeenBy({ member, observers }: Pick<EntriesProps, "observers"> & { readonly member: string }) {
   const others = observers.filter(({ name }) => name !== member);
-  if (others.length === 0) return null;
+  // During an upgrade, a member may not name itself yet.
+  if (!member || others.length === 0) return null;
   return (
     <p class="nothing" data-seen-by={member}>
       Leaders, members and alarms are shown as <Name text={member} /> has seen them, so what happened while it was down is missing. Show

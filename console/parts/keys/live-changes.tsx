@@ -2,7 +2,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
-import { partOf, keySegment, shown } from "../../key-value.ts";
+import { partOf, keyAt, keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
 import { token } from "../../state.ts";
 import { followReadable } from "./changes.ts";
@@ -25,7 +25,9 @@ interface Seen {
   readonly event: WatchBatch["events"][number] | string;
 }
 
-export function LiveChanges({ prefix }: { readonly prefix: Bytes }) {
+/** @param props.rest the prefix, as it is in the path */
+export function LiveChanges({ rest }: { readonly rest: string }) {
+  const prefix = keyAt(rest);
   const [seen, setSeen] = useState<readonly Seen[]>([]);
   const [isPaused, setPaused] = useState(false);
   const [error, setError] = useState<unknown>(undefined);

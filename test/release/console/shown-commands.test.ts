@@ -83,8 +83,8 @@ describe.skipIf(chromiumProgram === undefined)("pasted into a shell", () => {
       await lab.open(place, lab.appToken);
       const events = lab.page.locator("li[data-kind=service] p", { hasText: "billing" });
       await events.first().waitFor();
-      // Not "by root", who has only written the keys.
-      expect(await events.allTextContents()).toEqual(texts.map((text) => `Services: billing ${text}`));
+      // Not by root, who has only written the keys.
+      expect(await events.allTextContents()).toEqual(texts.map((text) => `Services: billing ${text} by app`));
     }
     const printed = await run(`quorate timeline --endpoints ${lab.shop.url} --user root`);
     for (const text of texts) expect(printed).toContain(text);

@@ -228,8 +228,9 @@ describe.skipIf(chromiumProgram === undefined)(title, () => {
       if (place === "services") await addSampleServices(lab);
       await page.getByRole("status").getByText("live").waitFor();
       await page.waitForFunction(() => [...document.querySelectorAll("td span")].every((cell) => cell.textContent !== "…")); // countdowns
-      await page.setViewportSize(place === "services" ? { ...PICTURE, height: 376 } : PICTURE);
-      await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${place}-${look}.png`) });
+      await page.setViewportSize(PICTURE);
+      const clip = { x: 0, y: 0, ...PICTURE, ...(place === "services" && { height: 376 }) };
+      await page.screenshot({ path: join(PROJECT_ROOT, "docs", "console", `${place}-${look}.png`), clip });
     };
   });
 

@@ -43,9 +43,9 @@ export function daySuite(lab: () => ConsoleLab): void {
     test("the timeline names the member whose events it shows, and leads to those of the others", async () => {
       const { page } = lab();
       await lab().open("timeline");
-      const link = page.locator("[data-seen-by] a").first();
-      const other = await link.innerText();
-      await link.click();
+      const first = await page.locator("[data-seen-by]").getAttribute("data-seen-by");
+      const other = lab().cluster.members.find(({ name }) => name !== first && !lab().killed.has(name))!.name;
+      await page.locator("[data-seen-by]").getByRole("link", { name: other }).click();
       await page.locator(`[data-seen-by="${other}"]`).waitFor();
       expect(await page.locator("li[data-kind=member]", { hasText: "started with" }).first().innerText()).toContain(other);
     });

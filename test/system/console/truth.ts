@@ -70,7 +70,7 @@ export function truthSuite(lab: () => ConsoleLab): void {
       };
       await page.route("**/rollback", changeFirst, { times: 1 });
       await lab().button("Roll back").click();
-      await page.getByRole("alert").getByText("the configuration has been changed in the meantime").waitFor();
+      await page.getByRole("alert").getByText("Nothing was changed, because it has changed in the meantime").waitFor();
       expect((await config.get("size"))?.value).toBe(4);
       await page.locator(".diff del").getByText('"size": 4').waitFor();
       await lab().button("Roll back").click();
