@@ -57,6 +57,8 @@ export {
   type ConfigValue,
   type ConfigView,
 } from "./config/config.ts";
+export type { ConfigPublication } from "./config/config-operations.ts";
+export type { Publisher } from "../core/recipes/config/publications.ts";
 export { TypedConfig, type TypedConfigChanges, type TypedConfigUpdate } from "./config/typed-config.ts";
 export type { TypedConfigView, TypedNearConfig } from "./config/typed-near-config.ts";
 export { type Codec, type StandardSchema, type SyncCodec, bytes, json, text } from "./keys/values.ts";

@@ -46,7 +46,7 @@ export { announceService, withdrawService } from "./registry/announcement.ts";
 export { requireService, retireService, stopRequiringService } from "./registry/service-statements.ts";
 export { readGroup, watchGroup, whenEmpty, whenGone, whenSize } from "../core/recipes/registry/groups.ts";
 export { readConfig, setConfigSchema, subscribeConfig } from "../core/recipes/config/config.ts";
-export { acknowledgeConfig, rollBackConfig } from "./config/config-operations.ts";
+export { acknowledgeConfig, configHistory, eraseConfigHistory, rollBackConfig } from "./config/config-operations.ts";
 export { whenRolledOut } from "../core/recipes/config/rollout.ts";
 export { pickInstance, pickNode } from "./registry/pick.ts";
 export { deleteSchedule, readSchedule } from "../core/recipes/queues/schedule.ts";

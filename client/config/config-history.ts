@@ -1,15 +1,19 @@
-/** Reads and checks earlier states of a configuration. It needs only the permission to read the configuration. */
+/**
+ * Reads and checks earlier states of a configuration: from the store's history, which also has direct writes of the keys, and beyond that
+ * from the last publications. It needs only the permission to read the configuration.
+ */
 import type { QuorateError } from "../../core/errors.ts";
 import type { CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
-import { type ConfigEntry, type ConfigSnapshot, configPrefix, keyIn, readConfig } from "../../core/recipes/config/config.ts";
+import { type ConfigEntry, type ConfigSnapshot, configPrefix, keyIn, readStoredConfig } from "../../core/recipes/config/config.ts";
+import { type KeptPublication, entriesAt, readPublications } from "../../core/recipes/config/publications.ts";
 import { isHistoryGone } from "../../core/recipes/follow.ts";
 import { keysUnder } from "../../core/recipes/requests.ts";
 import { type RecipeRetryOptions, isCompacted } from "../../core/recipes/retry.ts";
 import { openScope } from "../../core/recipes/scope.ts";
 import type { Checked, ConfigIssue } from "./config-schema.ts";
 
-/** The most changes that a search examines one by one, because a request of the application may be waiting. */
-export const SEARCH_DEPTH_MAX = 16;
+/** The most changes that a search examines one by one, because a request of the application may be waiting. So many are kept. */
+export const SEARCH_DEPTH_MAX = 20;
 /** The most states that are read for all invalid keys together. */
 const STATES_MAX = 64;
 /** A watch does not report that it has found nothing, so it ends after this time. */
@@ -39,7 +43,7 @@ export interface TypedSource<T> {
 /** Options of the requests of a search. */
 export type SearchOptions = CallOptions & Pick<RecipeRetryOptions, "until">;
 
-/** States by revision. undefined: it has been compacted. */
+/** States by revision. undefined: it is no longer known. */
 export type KnownStates = ReadonlyMap<number, PublishedState | undefined>;
 
 interface Deletion {
@@ -57,6 +61,9 @@ export class ConfigHistory {
   readonly #options: SearchOptions;
   readonly #reads = new Map<number, Promise<PublishedState | undefined>>();
   #deletions: Promise<readonly Deletion[]> | undefined;
+  #publications: Promise<readonly KeptPublication[]> | undefined;
+  /** The history is known to lack the states up to this revision. */
+  #lostRevision = 0;
 
   constructor(source: TypedSource<unknown>, published: PublishedState, { known, ...options }: SearchOptions & { known: KnownStates }) {
     this.#source = source;
@@ -65,7 +72,7 @@ export class ConfigHistory {
     this.#options = options;
   }
 
-  /** @returns undefined if the state has been compacted, or too many have been read */
+  /** @returns undefined if the state is no longer known, or too many have been read */
   async stateAt(revision: number): Promise<PublishedState | undefined> {
     if (!this.#reads.has(revision)) {
       if (revision < 1 || this.#reads.size >= STATES_MAX) return undefined;
@@ -90,28 +97,43 @@ export class ConfigHistory {
 
   async #read(revision: number): Promise<PublishedState | undefined> {
     if (this.#known.has(revision)) return this.#known.get(revision);
-    const { context, name, check } = this.#source;
+    const entries = (await this.#readStored(revision)) ?? entriesAt(revision, this.published, await this.#kept());
+    return entries && { entries, revision, issues: (await this.#source.check(entries)).issues ?? [] };
+  }
+
+  async #readStored(revision: number): Promise<ConfigEntries | undefined> {
+    if (revision <= this.#lostRevision) return undefined;
+    const { context, name } = this.#source;
     try {
-      const { entries } = await readConfig(context, name, { ...this.#options, revision });
-      return { entries, revision, issues: (await check(entries)).issues ?? [] };
+      return (await readStoredConfig(context, name, { ...this.#options, revision })).entries;
     } catch (error) {
-      if (isHistoryGone(error)) return undefined;
-      throw error;
+      if (!isHistoryGone(error)) throw error;
+      if (isCompacted(error)) this.#lostRevision = Math.max(this.#lostRevision, revision);
+      return undefined;
     }
+  }
+
+  #kept(): Promise<readonly KeptPublication[]> {
+    return (this.#publications ??= readPublications(this.#source.context, this.#source.name, this.#options));
   }
 
   /** A deleted key leaves no revision in a state. */
   async #deletionsUpTo(state: ConfigState): Promise<Deletion[]> {
-    this.#deletions ??= readDeletions(this.#source, this.published.revision, this.#options);
+    this.#deletions ??= readDeletions(this.#source, this.published.revision, { ...this.#options, kept: () => this.#kept() });
     return (await this.#deletions).filter(({ revision }) => revision <= state.revision);
   }
 }
 
-/** Oldest first. */
-async function readDeletions({ context, name }: TypedSource<unknown>, upTo: number, { signal }: CallOptions): Promise<Deletion[]> {
+/** Oldest first. @param options.kept for those that have been compacted */
+async function readDeletions(
+  { context, name }: TypedSource<unknown>,
+  upTo: number,
+  { signal, kept }: CallOptions & { readonly kept: () => Promise<readonly KeptPublication[]> },
+): Promise<Deletion[]> {
   const deletions: Deletion[] = [];
   const prefix = configPrefix(name);
   const scope = openScope(context.host, [signal], DELETIONS_WAIT_MS);
+  let compactRevision = 0;
   const readAfter = async (known: number): Promise<void> => {
     if (known >= upTo) return;
     const request = { ...keysUnder(prefix), startRevision: known + 1, noPut: true, signal: scope.signal };
@@ -125,13 +147,16 @@ async function readDeletions({ context, name }: TypedSource<unknown>, upTo: numb
       }
     } catch (error) {
       if (!isCompacted(error)) throw error;
-      const oldest = Number((error as QuorateError).details["compactRevision"]);
-      if (oldest > known) await readAfter(oldest);
+      compactRevision = Number((error as QuorateError).details["compactRevision"]);
+      if (compactRevision > known) await readAfter(compactRevision);
     }
   };
   await readAfter(0).finally(() => scope.close());
   signal?.throwIfAborted();
-  return deletions;
+  for (const { revision, changes } of compactRevision > 0 ? await kept() : []) {
+    if (revision <= compactRevision) for (const [key, action] of changes) if (action === "delete") deletions.push({ key, revision });
+  }
+  return deletions.sort((a, b) => a.revision - b.revision);
 }
 
 /** The value to use for a key. undefined: it has none, so that its default applies. */

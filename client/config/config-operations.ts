@@ -13,10 +13,11 @@ import {
   readPastConfig,
 } from "../../core/recipes/config/config.ts";
 import { withPublicationLimit } from "../../core/recipes/config/limits.ts";
+import type { Publisher } from "../../core/recipes/config/publications.ts";
 import { type Duration, optionalMs } from "../../core/recipes/durations.ts";
 import { segmentOf } from "../../core/recipes/names.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
-import { runOperation } from "../operations/operation.ts";
+import { runOperation, serverOf } from "../operations/operation.ts";
 import { callOf, pathWith } from "../wire/calls.ts";
 import { asBytes } from "../operations/as-bytes.ts";
 import { alwaysRetried } from "../wire/request-id.ts";
@@ -62,30 +63,61 @@ function pathOf(name: string): string {
   return `/v1/config/${segmentOf(name)}`;
 }
 
+/** A publication that has changed values of a configuration. */
+export interface ConfigPublication {
+  /** Revision of the publication. The values before it are at the revision before. */
+  revision: number;
+  /** In milliseconds since 1970. */
+  time: number;
+  /** Who has published it. */
+  by?: Publisher;
+  /** Keys that got a new value. */
+  set: string[];
+  /** Keys that were deleted. */
+  deleted: string[];
+  /** Whether the values that it has replaced outlast a compaction. Those of a direct write of the keys do not. */
+  kept: boolean;
+}
+
+/** Lists the last publications of a configuration, newest first. It keeps 20, whatever is compacted. */
+export async function configHistory(context: RecipeContext, name: string, options: CallOptions = {}): Promise<ConfigPublication[]> {
+  refuseUnknown("configHistory", options, ["signal"]);
+  const call = callOf<{ publications: ConfigPublication[] }>("GET", `${pathOf(name)}/.history`, "publications");
+  return (await serverOf(context, "configHistory").call(call, options.signal)).publications;
+}
+
+/** Erases the publications that a configuration keeps. Earlier values remain in the store's history until that is compacted. */
+export async function eraseConfigHistory(context: RecipeContext, name: string, options: CallOptions = {}): Promise<AsOf> {
+  refuseUnknown("eraseConfigHistory", options, ["signal"]);
+  const call = callOf<AsOf>("POST", `${pathOf(name)}/.history/erase`, "revision", undefined, alwaysRetried(context.host));
+  return serverOf(context, "eraseConfigHistory").call(call, options.signal);
+}
+
 /**
- * Restores the state of revision `to` as a new revision.
- * @throws QuorateError `compacted` if that history is gone; `schemaFailed`; `preconditionFailed`, also if other clients keep publishing
+ * Restores the state of revision `to` as a new revision. Without `to`, undoes the last publication.
+ * @returns in `changed` the keys whose values have changed, which is empty if they were the same
+ * @throws QuorateError `compacted` if that state is gone; `conflict` if there was none; `schemaFailed`; `preconditionFailed`, also if other
+ * clients keep publishing
  */
-export function rollBackConfig(
+export async function rollBackConfig(
   context: RecipeContext,
   name: string,
-  to: number,
+  to?: number,
   options: RollBackOptions = {},
 ): Promise<{ revision: number; changed: readonly string[] }> {
   refuseUnknown("rollBackConfig", options, ["signal", "idempotencyKey", "check", "ifRevisions"]);
-  return runOperation("rollBackConfig", [context, name, to, options], async (store) => {
-    const { ifRevisions, check, signal } = options;
-    if (check !== undefined) {
-      const old = await readPastConfig(context, name, { revision: to, signal });
-      const changes = differences(await readConfig(context, name, { signal }), old);
-      await checkChanges(context.host, name, await configSchema(context, name, { signal }), changes, check);
-    }
-    const identity = alwaysRetried(context.host, options.idempotencyKey);
-    return store.call(
-      callOf<AsOf & { changed: string[] }>("POST", `${pathOf(name)}/rollback`, "revision", { to, if: ifRevisions }, identity),
-      signal,
-    );
-  });
+  const store = serverOf(context, "rollBackConfig");
+  const { ifRevisions, check, signal } = options;
+  if (check !== undefined) {
+    const revision = to ?? ((await configHistory(context, name, { signal }))[0]?.revision ?? 1) - 1;
+    const changes = differences(await readConfig(context, name, { signal }), await readPastConfig(context, name, { revision, signal }));
+    await checkChanges(context.host, name, await configSchema(context, name, { signal }), changes, check);
+  }
+  const identity = alwaysRetried(context.host, options.idempotencyKey);
+  return store.call(
+    callOf<AsOf & { changed: string[] }>("POST", `${pathOf(name)}/rollback`, "revision", { to, if: ifRevisions }, identity),
+    signal,
+  );
 }
 
 /**

@@ -14,7 +14,14 @@ import {
 } from "../../core/recipes/config/config.ts";
 import { type Rollout, whenRolledOut } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
-import { acknowledgeConfig, publishConfig, rollBackConfig } from "./config-operations.ts";
+import {
+  type ConfigPublication,
+  acknowledgeConfig,
+  configHistory,
+  eraseConfigHistory,
+  publishConfig,
+  rollBackConfig,
+} from "./config-operations.ts";
 import { isPromiseLike } from "../../core/recipes/callbacks.ts";
 import { describeConfigKey } from "../../core/recipes/config/values.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
@@ -28,7 +35,7 @@ import { ValidEntries } from "./valid-entries.ts";
 
 /** Options of a `Config`. */
 export interface ConfigOptions {
-  /** Validates values against the schema in the client. May be async. Required with etcd, which does not validate. */
+  /** Validates values against the schema in the client. May be async. */
   check?: SchemaCheck;
 }
 
@@ -36,7 +43,7 @@ export interface ConfigOptions {
 export type ChangeOptions = Pick<ConfigChange, "ifRevision">;
 
 /** Options for publishing changes. @interface */
-export type ConfigPublishOptions = Omit<PublishOptions, "check">;
+export type ConfigPublishOptions = Omit<PublishOptions, "check" | "keeper">;
 
 /** A configuration value with its revision. */
 export interface ConfigValue<T> {
@@ -165,8 +172,22 @@ export class Config<T, In = T> {
     return viewOf(await this.#decodeAll(snapshot), snapshot.revision);
   }
 
-  /** Restores the state of revision `to` as a new revision. @throws QuorateError `compacted`, `schemaFailed`, `preconditionFailed` */
-  rollBack(to: number, options: ConfigPublishOptions = {}): Promise<{ revision: number; changed: readonly string[] }> {
+  /** Lists the last publications, newest first. A configuration keeps 20, whatever is compacted. */
+  history(options?: CallOptions): Promise<ConfigPublication[]> {
+    return configHistory(this.#context, this.#name, options);
+  }
+
+  /** Erases the kept publications, as after publishing a secret. Needs `manage`. The store's history has them until it is compacted. */
+  eraseHistory(options?: CallOptions): Promise<AsOf> {
+    return this.#writes.run(() => eraseConfigHistory(this.#context, this.#name, options), { signal: options?.signal });
+  }
+
+  /**
+   * Restores the state of revision `to` as a new revision. Without `to`, undoes the last publication.
+   * @returns in `changed` the keys whose values have changed, which is empty if they were the same
+   * @throws QuorateError `compacted`, `conflict`, `schemaFailed`, `preconditionFailed`
+   */
+  rollBack(to?: number, options: ConfigPublishOptions = {}): Promise<{ revision: number; changed: readonly string[] }> {
     return this.#writes.run(() => rollBackConfig(this.#context, this.#name, to, { check: this.#check, ...options }), {
       signal: options.signal,
     });

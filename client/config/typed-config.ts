@@ -6,6 +6,7 @@ import type { Rollout } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { type StandardSchema, json } from "../keys/values.ts";
 import type { TypedSource } from "./config-history.ts";
+import type { ConfigPublication } from "./config-operations.ts";
 import { checkState, errInvalidConfig, issuesOfChanges } from "./config-schema.ts";
 import { type ChangeOptions, Config, type ConfigOptions, type ConfigPublishOptions, type ConfigValue, nearOptions } from "./config.ts";
 import { type TypedConfigView, TypedNearConfig, viewOfChoice } from "./typed-near-config.ts";
@@ -112,8 +113,21 @@ export class TypedConfig<T, In = T> {
     return new TypedNearConfig(this.#source, nearOptions(signal));
   }
 
-  /** Restores the state of revision `to`, even if only an earlier schema accepts it. @throws QuorateError as `Config.rollBack` does */
-  rollBack(to: number, options?: ConfigPublishOptions): Promise<{ revision: number; changed: readonly string[] }> {
+  /** Lists the last publications, newest first. A configuration keeps 20, whatever is compacted. */
+  history(options?: CallOptions): Promise<ConfigPublication[]> {
+    return this.#untyped.history(options);
+  }
+
+  /** Erases the kept publications, as after publishing a secret. Needs `manage`. The store's history has them until it is compacted. */
+  eraseHistory(options?: CallOptions): Promise<AsOf> {
+    return this.#untyped.eraseHistory(options);
+  }
+
+  /**
+   * Restores the state of revision `to`, even if only an earlier schema accepts it. Without `to`, undoes the last publication.
+   * @throws QuorateError as `Config.rollBack` does
+   */
+  rollBack(to?: number, options?: ConfigPublishOptions): Promise<{ revision: number; changed: readonly string[] }> {
     return this.#untyped.rollBack(to, options);
   }
 

@@ -8,6 +8,7 @@ import { Action, AsCurl } from "../parts/action.tsx";
 import { revisionNow, useLive } from "../parts/keys/changes.ts";
 import { ConfigValue, type Notation, NewValue, draftPath } from "../parts/recipes/config-value.tsx";
 import { ConfigChanges } from "../parts/recipes/config-changes.tsx";
+import { valuesAt } from "../parts/recipes/config-past.ts";
 import { Code } from "../parts/code.tsx";
 import { Difference } from "../parts/editor/difference.tsx";
 import { drafts } from "../parts/editor/drafts.ts";
@@ -22,7 +23,7 @@ import { Paged } from "../parts/paged.tsx";
 import { usePoll } from "../parts/poll.ts";
 import { CONFIG, type Rollout, getConfig as get, rolloutsNow, upToDate } from "../parts/recipes/rollouts.ts";
 import { Table } from "../parts/table.tsx";
-import { keysAt, useKeys } from "../parts/keys/use-keys.ts";
+import { useKeys } from "../parts/keys/use-keys.ts";
 import { Link } from "../router.tsx";
 import { readOnly } from "../state.ts";
 
@@ -135,7 +136,7 @@ function Configuration({ name }: { readonly name: string }) {
         }
       </Paged>
       {rollout !== undefined && <Consumers rollout={rollout} />}
-      <Rollback path={path} prefix={prefix} now={values} asOf={Number(stored.value.revision)} onDone={reload} />
+      <Rollback name={name} now={values} asOf={Number(stored.value.revision)} onDone={reload} />
     </>
   );
 }
@@ -188,8 +189,7 @@ function Consumers({ rollout }: { readonly rollout: Rollout }) {
 }
 
 interface RollbackProps {
-  readonly path: string;
-  readonly prefix: string;
+  readonly name: string;
   readonly now: readonly Value[];
   /** Revision of `now`. */
   readonly asOf: number;
@@ -200,12 +200,10 @@ interface RollbackProps {
  * Shows the diff to an earlier revision and offers a rollback. The rollback applies exactly that diff, and fails if a value has changed
  * since.
  */
-function Rollback({ path, prefix, now, asOf, onDone }: RollbackProps) {
+function Rollback({ name, now, asOf, onDone }: RollbackProps) {
+  const path = encodeURIComponent(name);
   const [to, setTo] = useState<number>();
-  const load = async (signal: AbortSignal) => {
-    if (to === undefined) return undefined;
-    return valuesIn(prefix, await keysAt(prefix, to, signal));
-  };
+  const load = async (signal: AbortSignal) => (to === undefined ? undefined : valuesAt(name, to, signal));
   const { value: earlier, error } = usePoll(load, Infinity, to);
   if (readOnly.value === "yes") return null;
   const after = earlier && allOf(earlier);
@@ -214,7 +212,7 @@ function Rollback({ path, prefix, now, asOf, onDone }: RollbackProps) {
   return (
     <section aria-label="Roll back">
       <h2>Roll back</h2>
-      <ConfigChanges prefix={prefix} asOf={asOf} chosen={to} onChoose={setTo} />
+      <ConfigChanges path={path} asOf={asOf} chosen={to} onChoose={setTo} />
       <Form>
         {error !== undefined && <Failure error={error} />}
         {after !== undefined && before === after && <Nothing>The values at this revision are the same as now.</Nothing>}

@@ -11,6 +11,8 @@ import type { Need } from "../tokens/verbs.ts";
 import { type Access, checkOf } from "./lease-access.ts";
 import { changesOf } from "./scoped-changes.ts";
 
+const PUBLICATIONS = "/quorate/publications/";
+
 /**
  * Checks all reads and writes of a command.
  * @param member not restricted to the caller
@@ -23,6 +25,8 @@ export function checkVerbs(member: Member, access: Access, body: CommandBody, is
   const keysOf: KeysOf = (lease) => keysNeeding("write", lease);
   touchCommand(body, keysOf, (need, range, by, compare) => {
     if (need === "read" ? access.permits(need, range) : changesOf(by, compare).every((one) => access.permits(one, range))) return;
+    // The record of a publication belongs to the changes of values beside it, which are checked, and for which a grant on one key is enough.
+    if (isFromRecipe && need === "write" && range.key.startsWith(PUBLICATIONS)) return;
     const ofRecipe = by?.op === "put" ? "recipePut" : by?.op === "delete" ? "recipeDelete" : undefined;
     if (!isFromRecipe || ofRecipe === undefined || !access.permits(ofRecipe, range)) throw errPermissionDenied();
   });

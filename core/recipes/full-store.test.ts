@@ -1,5 +1,6 @@
 /** Operations that free space must work in a full store. */
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { readPublications } from "./config/publications.ts";
 import { type LabClient, RecipeLab } from "../../test/support/recipes/recipe-lab.ts";
 import { ascii } from "../bytes/bytes.ts";
 import type { RecipeContext } from "./client-port.ts";
@@ -103,4 +104,17 @@ test("values of a configuration can be deleted, also by the first client that wr
   await lab.advance(2 * 3_600_000);
   await lab.run(publishConfig(lab.client().context, "app", [{ key: "a", value: null }]));
   expect((await lab.run(readConfig(context, "app"))).entries.size).toBe(0);
+});
+
+test("a configuration can be changed without a record, and a deletion frees its publications too", async () => {
+  const keeper = { context, isFull: () => true };
+  const publish = (key: string, value: ReturnType<typeof ascii> | null, options = {}) =>
+    publishConfig(context, "app", [{ key, value }], options);
+  for (const key of ["a", "b"]) await lab.run(publish(key, ascii("1")));
+  await fill();
+  await isRefused(publish("a", ascii("2")));
+  await lab.run(publish("a", ascii("2"), { keeper }));
+  expect(await lab.run(readPublications(context, "app"))).toHaveLength(2);
+  await lab.run(publish("b", null, { keeper }));
+  expect(await lab.run(readPublications(context, "app"))).toEqual([]);
 });

@@ -29,6 +29,8 @@ interface RecipeKeys {
   readonly acks: string | undefined;
   /** Dedup records, for verbs that write. */
   readonly dedup: string | undefined;
+  /** The last publications of a configuration, which every verb may read, and only the server writes. */
+  readonly publications: string | undefined;
   /** The secrets of a queue's target, which only `manage` may read. */
   readonly secrets: string | undefined;
 }
@@ -58,6 +60,7 @@ export function parseEntry(text: string): Entry {
     own: `/quorate/${recipe.at}/${name}`,
     acks: recipe.also && `/quorate/${recipe.also}/${name}`,
     dedup: verbs.every((verb) => verb === "read") ? undefined : `/quorate/dedup/${kind}/${name}${isWild ? "" : "/"}`,
+    publications: kind === "config" ? `/quorate/publications/${name}${isWild ? "" : "/"}` : undefined,
     secrets: kind === "queues" && verbs.includes("manage") ? `/quorate/targets/${name}` : undefined,
   };
   return { kind, name, isWild, verbs, keys };
@@ -83,6 +86,7 @@ export function entryPermits(entry: Entry, need: Need, common: Common): boolean 
   if (keys === undefined) return verbs.includes(need === "read" ? "read" : "write") && matches(name, isWild, common);
   if (keys.secrets !== undefined && matches(keys.secrets, isWild, common)) return true;
   if (keys.dedup !== undefined && common.text.startsWith(keys.dedup)) return isForDedupRecords(need);
+  if (keys.publications !== undefined && common.text.startsWith(keys.publications)) return need === "read";
 
   const place = placeOf(keys, isWild, common);
   if (place === undefined) return false;
@@ -144,7 +148,7 @@ function covers(pattern: string, { isInAcks, suffix, isKey }: Place): boolean {
 /** Recipes read and create dedup records, and never change or delete one. */
 export const isForDedupRecords = (need: Need): boolean => need === "read" || need === "write" || need === "create";
 
-/** The keys that an entry allows to read, without dedup records and secrets. */
+/** The keys that an entry allows to read, without dedup records, publications and secrets. */
 export function readableRangesOf({ name, isWild, verbs, keys }: Entry): KeyRange[] {
   if (keys === undefined) return verbs.includes("read") ? [isWild ? under(name) : only(name)] : [];
   const heads = keys.acks === undefined ? [keys.own] : [keys.own, keys.acks];

@@ -118,6 +118,8 @@ const BY_OBJECT: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Topic: { publish: "publish", setRetention: "setRetention", deleteCursor: "deleteCursor", delete: "deleteTopic" },
   Config: {
     read: "readConfig",
+    history: "configHistory",
+    eraseHistory: "eraseConfigHistory",
     rollBack: "rollBackConfig",
     subscribe: "subscribeConfig",
     setSchema: "setConfigSchema",

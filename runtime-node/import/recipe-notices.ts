@@ -11,6 +11,7 @@ const CONSEQUENCES: readonly (readonly [keys: RegExp, notice: string])[] = [
   [/^\/quorate\/queues\/([^/]+)\/f\//, "messages in flight cannot be acknowledged, and are delivered again after their deadline"],
   [/^\/quorate\/topics\/([^/]+)\/retention$/, "consumers of topics may be told of a gap although no event is missing"],
   [/^\/quorate\/subscriptions\/([^/]+)$/, "subscriptions get a reset for unreported changes, and may report restored keys as changes"],
+  [/^\/quorate\/publications\/([^/]+)\//, "configurations cannot be rolled back to their earlier publications"],
   [/^\/quorate\/counters\/([^/]+)/, "counters have their earlier values, so a sequence repeats the numbers that it gave out since"],
 ];
 

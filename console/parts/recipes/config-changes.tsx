@@ -1,102 +1,92 @@
-/** The recent changes of a configuration, from which the user chooses the state to roll back to. */
+/** The last publications of a configuration, from which the user chooses the state to roll back to. */
 import { useState } from "preact/hooks";
 import type { ItemOf, ReplyOf } from "../../../core/api/v1/reply-types.ts";
-import { utf8Encode } from "../../../core/bytes/utf8.ts";
 import { send } from "../../api.ts";
-import { Link } from "../../router.tsx";
+import { Confirm } from "../action.tsx";
 import { By } from "../by.tsx";
 import { Excerpt } from "../excerpt.tsx";
 import { Failure, Nothing, insteadOf } from "../failure.tsx";
-import { queryOf } from "../history/past.ts";
 import { usePoll } from "../poll.ts";
 import { Table } from "../table.tsx";
 import { When } from "../when.tsx";
-import { nameIn } from "./config-values.ts";
 
-/** The most changes of keys that the API returns. */
-const HISTORY_MAX = 1_000;
 const ROWS_STEP = 10;
 
-type History = ReplyOf<"GET /v1/history">;
-type Origin = Pick<ItemOf<History["changes"]>, "revision" | "time" | "by">;
-
-/** The changes of one revision. Without keys, it stands for the state before the oldest known change. */
-interface Version extends Origin {
-  readonly keys: string[];
-}
+type History = ReplyOf<"GET /v1/config/{name}/.history">;
+type Publication = ItemOf<History["publications"]>;
 
 interface ConfigChangesProps {
-  readonly prefix: string;
+  /** The name of the configuration, percent-encoded. */
+  readonly path: string;
   /** The list is reloaded when this changes. */
   readonly asOf: number;
   readonly chosen: number | undefined;
   readonly onChoose: (revision: number) => void;
 }
 
-export function ConfigChanges({ prefix, asOf, chosen, onChoose }: ConfigChangesProps) {
+export function ConfigChanges({ path, asOf, chosen, onChoose }: ConfigChangesProps) {
   const [rows, setRows] = useState(ROWS_STEP);
-  const polled = usePoll((signal) => readVersions(prefix, signal), Infinity, prefix, asOf);
+  const [erasures, setErasures] = useState(0);
+  const load = (signal: AbortSignal) => send<History>({ method: "GET", path: `/v1/config/${path}/.history` }, signal);
+  const polled = usePoll(load, Infinity, path, asOf + erasures);
   const { value, error } = polled;
   if (value === undefined) return insteadOf(polled, "the recent changes");
-  const { versions, hasMore } = value;
+  const oldest = value.publications.at(-1);
+  // The publication that led to this state is no longer known, but the state can still be restored.
+  const before: Publication[] = oldest === undefined ? [] : [{ revision: oldest.revision - 1, time: 0, set: [], deleted: [], kept: true }];
+  const versions = [...value.publications, ...before];
   return (
     <>
       {error !== undefined && <Failure error={error} />}
       {versions.length === 0 && <Nothing>The history has no changes of this configuration.</Nothing>}
       {versions.length > 0 && (
         <Table label="Recent changes" columns={["To revision", "Changed", "When", "By"]}>
-          {versions.slice(0, rows).map(({ revision, keys, time, by }, at) => (
-            <tr key={revision} data-version={revision}>
-              <th scope="row">
-                <label>
-                  <input type="radio" name="revision" checked={revision === chosen} onChange={() => onChoose(revision)} /> {revision}{" "}
-                  {at === 0 && <span class="tag">current</span>}
-                </label>
-              </th>
-              <td class="long">
-                {keys.length === 0 ? (
-                  <span class="nothing">the state before these changes</span>
-                ) : (
-                  <Excerpt text={keys.toSorted().join(", ")} />
-                )}
-              </td>
-              <td>{time > 0 && <When ms={time} />}</td>
-              <td>{keys.length > 0 && <By of={by} />}</td>
-            </tr>
-          ))}
+          {versions.slice(0, rows).map(({ revision, set, deleted, time, by, kept }, at) => {
+            const keys = [...set, ...deleted.map((key) => `${key} (deleted)`)];
+            return (
+              <tr key={revision} data-version={revision}>
+                <th scope="row">
+                  <label>
+                    <input type="radio" name="revision" checked={revision === chosen} onChange={() => onChoose(revision)} /> {revision}{" "}
+                    {at === 0 && <span class="tag">current</span>}
+                  </label>
+                </th>
+                <td class="long">
+                  {keys.length === 0 ? (
+                    <span class="nothing">the state before these changes</span>
+                  ) : (
+                    <Excerpt text={keys.toSorted().join(", ")} />
+                  )}
+                  {!kept && <small>not kept: it cannot be undone after a compaction</small>}
+                </td>
+                <td>{time > 0 && <When ms={time} />}</td>
+                <td>{keys.length > 0 && <By of={by} />}</td>
+              </tr>
+            );
+          })}
         </Table>
       )}
-      {versions.length > rows && (
-        <button type="button" onClick={() => setRows(rows + ROWS_STEP)}>
-          Older changes
-        </button>
-      )}
-      {versions.length <= rows && hasMore && (
-        <Nothing>
-          Only the last {HISTORY_MAX.toLocaleString("en")} changes of values are listed. The <Link to="past/config">time machine</Link>{" "}
-          brings back earlier states.
-        </Nothing>
-      )}
+      <div class="bar">
+        {versions.length > rows && (
+          <button type="button" onClick={() => setRows(rows + ROWS_STEP)}>
+            Older changes
+          </button>
+        )}
+        {value.publications.some(({ kept }) => kept) && (
+          <Confirm
+            trigger="Erase the history …"
+            title="Erase the history of this configuration?"
+            label="Erase"
+            danger
+            call={{ method: "POST", path: `/v1/config/${path}/.history/erase` }}
+            done="Erased. The earlier values are gone after the next compaction."
+            onDone={() => setErasures(erasures + 1)}
+          >
+            The current values stay. Earlier ones remain in the history of the store until that is compacted. After that, they cannot be
+            restored, and a process that starts while a value is invalid fails.
+          </Confirm>
+        )}
+      </div>
     </>
   );
-}
-
-/** Newest first. */
-async function readVersions(
-  prefix: string,
-  signal: AbortSignal,
-): Promise<{ readonly versions: readonly Version[]; readonly hasMore: boolean }> {
-  const path = `/v1/history?${queryOf({ prefix: utf8Encode(prefix) })}&limit=${HISTORY_MAX}`;
-  const { changes } = await send<History>({ method: "GET", path }, signal);
-  const versions: Version[] = [];
-  for (const { type, key, ...origin } of changes) {
-    const name = typeof key === "string" ? nameIn(prefix, key) : "a binary name";
-    if (name === undefined) continue;
-    if (versions.at(-1)?.revision !== origin.revision) versions.push({ ...origin, keys: [] });
-    versions.at(-1)!.keys.push(type === "delete" ? `${name} (deleted)` : name);
-  }
-  // The change that led to this state may have been compacted, but the state can still be restored.
-  const oldest = versions.at(-1);
-  if (oldest !== undefined) versions.push({ revision: oldest.revision - 1, time: 0, keys: [] });
-  return { versions, hasMore: changes.length === HISTORY_MAX };
 }

@@ -7,6 +7,7 @@ import {
   type ConfigSnapshot,
   type ConfigStep,
   NearConfig,
+  configKey,
   newestConfig,
   publishConfig,
   readConfig,
@@ -15,6 +16,7 @@ import {
   setConfigSchema,
   subscribeConfig,
 } from "./config.ts";
+import { putOp, txnOf } from "../requests.ts";
 import { acknowledgeConfig, configRollout, whenRolledOut } from "./rollout.ts";
 import { type Steps, unsliced } from "../../flow/steps.ts";
 
@@ -125,9 +127,9 @@ describe("publishing", () => {
   test("any call can be lost: values are published once, also with a condition", async () => {
     const { runs } = await withEachFault(
       async (one, client) => {
-        const first = await one.run(publishConfig(client.context, "app", changes({ a: "1" }, 0)));
-        await one.run(publishConfig(client.context, "app", changes({ a: "2", b: "1" })));
-        const { changed } = await one.run(rollBackConfig(client.context, "app", first.revision));
+        const first = await one.run(publishConfig(client.context, "app", changes({ a: "1" }, 0), { idempotencyKey: "1" }));
+        await one.run(publishConfig(client.context, "app", changes({ a: "2", b: "1" }), { idempotencyKey: "2" }));
+        const { changed } = await one.run(rollBackConfig(client.context, "app", first.revision, { idempotencyKey: "3" }));
         const writes = one.history.flatMap(({ events }) => events).filter(({ kv }) => kv.key.startsWith("/quorate/config/"));
         return { values: valuesOf(await one.run(readConfig(client.context, "app"))), changed, writes: writes.length };
       },
@@ -138,22 +140,24 @@ describe("publishing", () => {
 });
 
 describe("rolling back", () => {
-  test("publishes the old values as a new revision, and fails if they are compacted", async () => {
+  test("publishes the old values as a new revision, also after a compaction", async () => {
     const old = await publish({ a: "1", b: "1" });
     await publish({ a: "2", b: null, c: "1" });
     const { revision, changed } = await lab.run(rollBackConfig(context(), "app", old));
     expect([changed.toSorted(), await now(), await now(revision - 1)]).toEqual([["a", "b", "c"], { a: "1", b: "1" }, { a: "2", c: "1" }]);
     expect(await lab.run(rollBackConfig(context(), "app", old))).toMatchObject({ changed: [] });
     await lab.compact();
-    await expect(lab.run(rollBackConfig(context(), "app", old))).rejects.toMatchObject({ reason: "compacted" });
+    await lab.run(rollBackConfig(context(), "app", revision - 1));
+    expect(await now()).toEqual({ a: "2", c: "1" });
   });
 
-  test("to a compacted revision names one that still has its values", async () => {
-    const older = await publish({ a: "0" });
-    const good = await publish({ a: "1" });
+  test("to a revision that is gone names one that still has its values", async () => {
+    const write = async (value: string) =>
+      (await lab.run(context().store.txn(txnOf([], [putOp(configKey("app", "a"), ascii(value))])))).revision;
+    const [older, good] = [await write("0"), await write("1")];
     const { revision: oldest } = await lab.run(publishConfig(context(), "other", changes({ a: "1" })));
-    await lab.compact();
     await publish({ a: "2" });
+    await lab.compact();
     const back = (to: number) => lab.run(rollBackConfig(context(), "app", to));
     await expect(back(good)).rejects.toThrow(`Use revision ${oldest}, which has the same values`);
     await expect(back(older)).rejects.toThrow(`The oldest available revision is ${oldest}, and has newer values`);

@@ -1,14 +1,15 @@
 /**
  * Configuration: clients publish values, one or several at once, and subscribe to them. Values that are published together become visible
- * together, and every version can be read until the history is compacted.
+ * together. An earlier state can be read until the history is compacted, and after that if it is among the last publications.
  *
  *     /quorate/config/<name>/<key>             the value: any bytes, usually JSON; see values.ts
  *     /quorate/config/<name>/.schema           a JSON Schema of an object; each value is checked as the property of its key
  *     /quorate/config-acks/<name>/<consumer>   the revision that a consumer uses, in decimal, on a lease; see rollout.ts
+ *     /quorate/publications/<name>/…           what the last publications have replaced; see publications.ts
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { QuorateError, errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
+import { QuorateError, errBadField, errConflict, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, TxnResult } from "../../store/command.ts";
 import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
@@ -17,7 +18,7 @@ import { deduplicate } from "../dedup.ts";
 import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
 import { type Attempt, type StaleOptions, WatchSupervisor } from "../watch-supervisor.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
-import { commitOnce, retryKeyOf } from "../put-at.ts";
+import { commitOnce } from "../put-at.ts";
 import { type RecipeRetryOptions, commit, isCompacted, readKeys } from "../retry.ts";
 import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
@@ -30,7 +31,10 @@ import { jsonSchemaOf } from "./json-schema.ts";
 import { type PublicationKind, checkPublicationSize } from "./limits.ts";
 import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
 import { overlay } from "../../overlay.ts";
+import { withClusterPermit, withPermit } from "../permits.ts";
 import { planWrite } from "../plan-write.ts";
+import { type Keeper, planRecord, tidyRecords } from "./publication-records.ts";
+import { type ConfigEntry, entriesAt, readPublications } from "./publications.ts";
 
 const KIND = "config";
 const SCHEMA = ".schema";
@@ -41,12 +45,7 @@ const ROLLBACK_TRIES = 5;
 /** The record of a rollback lists the changed keys up to this size, which leaves room for escapes. */
 const NOTE_BYTES_MAX = 24_000;
 
-export interface ConfigEntry {
-  /** The stored value, not yet decoded. */
-  value: Bytes;
-  /** Revision of the last change. */
-  revision: number;
-}
+export type { ConfigEntry };
 
 /** A configuration as of one revision. */
 export interface ConfigSnapshot {
@@ -83,9 +82,11 @@ export interface BatchedSchemaCheck extends SchemaCheck {
 
 export interface PublishOptions extends OnceOptions {
   /**
-   * Checks the values before the store does. This takes a request for the schema. Required for a schema if the recipe runs in the client.
+   * Checks the values before the store does. This takes a request for the schema.
    */
   check?: SchemaCheck | undefined;
+  /** @internal Default: the caller, without a name. */
+  keeper?: Keeper | undefined;
 }
 
 /** The prefix of a configuration's keys. @throws QuorateError `badField` */
@@ -133,57 +134,56 @@ async function publish(
   context: RecipeContext,
   name: string,
   { kind, changes, more, request, note }: Publication,
-  { check, idempotencyKey, signal }: PublishOptions,
+  { check, idempotencyKey: key, signal, keeper = { context } }: PublishOptions,
 ): Promise<AsOf> {
   checkPublicationSize(context.store, changes, kind);
   const schema = schemaKey(name);
   const keyed = changes.map((change) => ({ ...change, at: configKey(name, change.key) }));
   const conditional = keyed.filter(({ ifRevision }) => ifRevision !== undefined);
-  const conditions = conditional.flatMap(conditionOf);
   const reads = [rangeOp(oneKey(schema)), ...conditional.map(({ at }) => rangeOp(oneKey(at), { keysOnly: true }))];
   const writes = keyed.map(({ at, value }) => (value === null ? deleteOp(oneKey(at)) : putOp(at, value)));
-  // Even without an idempotency key, a late retry must not undo newer changes.
-  const key = idempotencyKey ?? retryKeyOf(context);
-  return deduplicate(context, { kind: KIND, name, key, request, signal }, async (parts) => {
+  const published = await deduplicate(context, { kind: KIND, name, key, request, signal }, async (parts) => {
     const validate = async (seen: TxnResult) => {
       const recorded = parts.recorded(foundAt(seen, reads.length));
       const [kv] = foundAt(seen, 0);
       if (recorded === undefined) await checkChanges(context.host, name, kv === undefined ? null : schemaIn(kv), changes, check);
-      return { recorded, kv };
+      return { recorded, schemaRevision: kv?.modRevision ?? 0 };
     };
     const read = txnOf([], [...reads, ...parts.reads]);
     let valid = await planWrite(context, { read, plan: validate, writes: ({ recorded }) => recorded === undefined }, { signal });
-    for (;;) {
-      const { recorded, kv } = valid;
-      if (recorded !== undefined) return { revision: recorded.revision };
-      const compare = [modifiedAt(schema, kv?.modRevision ?? 0), ...conditions, ...more, ...parts.compare];
-      const publishing = txnOf(compare, [...writes, ...parts.record(key === undefined ? note : undefined)], [...reads, ...parts.reads]);
-      const result = await commitOnce(context, publishing, { idempotencyKey: key, signal });
-      if (result.succeeded) return { revision: result.revision };
+    const attempt = async (): Promise<TxnResult & AsOf> => {
+      const { revisions, writes: recordWrites } = await planRecord(keeper, name, keyed, { signal });
+      // If the keys are as planned, all conditions hold but these. The transaction decides, because it also recognizes a repeat.
+      const unmet = keyed.filter((change, n) => !holds(change, revisions[n]!)).slice(0, 1);
+      const asPlanned = keyed.map(({ at }, n) => modifiedAt(at, revisions[n]!));
+      const compare = [modifiedAt(schema, valid.schemaRevision), ...asPlanned, ...unmet.map(conditionOf), ...more, ...parts.compare];
+      const success = [...writes, ...recordWrites, ...parts.record(key === undefined ? note : undefined)];
+      return commitOnce(context, txnOf(compare, success, read.success), { idempotencyKey: key, signal });
+    };
+    // The leader's permit costs a follower a round trip, so it is only for a key that other members change too.
+    for (let permit: typeof withClusterPermit = withPermit; valid.recorded === undefined; permit = withClusterPermit) {
+      const result = await permit(context.host, keyed[0]?.at ?? schema, attempt);
+      if (result.succeeded) return result;
       const isRecorded = foundAt(result, reads.length).length > 0;
-      const failed = isRecorded ? undefined : conditional.find((one, n) => !holds(one, foundAt(result, n + 1)[0]));
-      if (failed !== undefined) {
-        const now = foundAt(result, conditional.indexOf(failed) + 1)[0]?.modRevision ?? 0;
-        throw errPreconditionFailed(`${failed.key} does not match ifRevision`, now);
-      }
-      const isSchemaSame = foundAt(result, 0)[0]?.modRevision === kv?.modRevision;
-      if (more.length > 0 && isSchemaSame && !isRecorded) {
-        throw errPreconditionFailed("the configuration has been changed in the meantime", 0);
-      }
-      valid = await validate(result);
+      const revisionOf = (n: number): number => foundAt(result, n)[0]?.modRevision ?? 0;
+      const failed = isRecorded ? -1 : conditional.findIndex((one, n) => !holds(one, revisionOf(n + 1)));
+      if (failed >= 0) throw errPreconditionFailed(`${conditional[failed]!.key} does not match ifRevision`, revisionOf(failed + 1));
+      if (isRecorded || revisionOf(0) !== valid.schemaRevision) valid = await validate(result);
+      else if (more.length > 0) throw errPreconditionFailed("the configuration has been changed in the meantime", 0);
     }
+    return valid.recorded;
   });
+  await tidyRecords(keeper, name);
+  return { revision: published.revision };
 }
 
-function conditionOf({ at, ifRevision }: ConfigChange & { readonly at: Bytes }): Compare[] {
-  if (ifRevision === undefined) return [];
-  if (ifRevision === "any") return [{ ...oneKey(at), target: "create", operator: "greater", value: 0 }];
-  return [modifiedAt(at, ifRevision)];
+function conditionOf({ at, ifRevision }: ConfigChange & { readonly at: Bytes }): Compare {
+  return typeof ifRevision === "number" ? modifiedAt(at, ifRevision) : { ...oneKey(at), target: "create", operator: "greater", value: 0 };
 }
 
-function holds({ ifRevision }: ConfigChange, kv: KeyValue | undefined): boolean {
-  if (ifRevision === undefined) return true;
-  return ifRevision === "any" ? kv !== undefined : (kv?.modRevision ?? 0) === ifRevision;
+/** @param revision of the key's last change; 0: it does not exist */
+function holds({ ifRevision }: ConfigChange, revision: number): boolean {
+  return ifRevision === undefined || (ifRevision === "any" ? revision > 0 : revision === ifRevision);
 }
 
 /** @internal Checks changes before they are published. @param schema null if there is none @throws QuorateError `schemaFailed` */
@@ -249,13 +249,34 @@ export function schemaIn(kv: KeyValue): object {
   return storedIn(kv, "a JSON Schema", []);
 }
 
-/** Reads a configuration, optionally at a past revision. @throws QuorateError `compacted` */
+/**
+ * Reads a configuration, optionally at a past revision.
+ * @throws QuorateError `compacted` if neither the history nor the last publications have that state
+ */
 export async function readConfig(
   context: RecipeContext,
   name: string,
   options: ReadOptions & { revision?: number | undefined } = {},
 ): Promise<ConfigSnapshot> {
   refuseUnknown<typeof options & RecipeRetryOptions>("readConfig", options, ["signal", "revision", "serializable", "minRevision", "until"]);
+  try {
+    return await readStoredConfig(context, name, options);
+  } catch (error) {
+    const { revision, signal } = options;
+    if (!revision || !isCompacted(error)) throw error;
+    const now = await readStoredConfig(context, name, { signal });
+    const entries = entriesAt(revision, now, await readPublications(context, name, { signal }));
+    if (entries === undefined) throw error;
+    return snapshotOf(entries, revision);
+  }
+}
+
+/** @internal Like `readConfig`, without the kept publications. */
+export async function readStoredConfig(
+  context: RecipeContext,
+  name: string,
+  options: ReadOptions & { revision?: number | undefined },
+): Promise<ConfigSnapshot> {
   const prefix = configPrefix(name);
   const { kvs, revision } = await readUnder(context, prefix, options);
   return snapshotOf(await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)), revision);
@@ -275,9 +296,15 @@ export async function readPastConfig(
   } catch (error) {
     if (!isCompacted(error)) throw error;
     const { code, reason, message, details } = error as QuorateError;
-    const oldest = details["compactRevision"];
-    if (typeof oldest !== "number") throw error; // etcd's API does not name it
-    const { entries } = await readConfig(context, name, { ...options, revision: oldest });
+    const compactRevision = details["compactRevision"];
+    if (typeof compactRevision !== "number") throw error; // etcd's API does not name it
+    const { signal } = options;
+    const now = await readConfig(context, name, { signal });
+    const publications = await readPublications(context, name, { signal });
+    const isKnown = (at: number): boolean =>
+      at > options.revision! && at < compactRevision && entriesAt(at, now, publications) !== undefined;
+    const oldest = publications.flatMap(({ revision }) => [revision - 1, revision]).find(isKnown) ?? compactRevision;
+    const { entries } = await readConfig(context, name, { signal, revision: oldest });
     const advice = [...entries.values()].some(({ revision }) => revision > options.revision!)
       ? `The oldest available revision is ${oldest}, and has newer values`
       : `Use revision ${oldest}, which has the same values, except for any keys that were deleted in between`;
@@ -287,6 +314,23 @@ export async function readPastConfig(
 
 /** Reads one value, optionally at a past revision. @throws QuorateError `compacted` */
 export async function readConfigEntry(
+  context: RecipeContext,
+  name: string,
+  key: string,
+  options: ReadOptions & { readonly revision?: number | undefined } = {},
+): Promise<AsOf & { readonly entry: ConfigEntry | undefined }> {
+  try {
+    return await readStoredEntry(context, name, key, options);
+  } catch (error) {
+    if (!options.revision || !isCompacted(error)) throw error;
+    const { entries, revision } = await readConfig(context, name, options).catch((cause: unknown) => {
+      throw isReason(cause, "permissionDenied") ? error : cause; // the caller may read only this key
+    });
+    return { entry: entries.get(key), revision };
+  }
+}
+
+async function readStoredEntry(
   context: RecipeContext,
   name: string,
   key: string,
@@ -520,30 +564,37 @@ export interface RollBackOptions extends PublishOptions {
 }
 
 /**
- * Restores the state of revision `to` as a new revision.
- * @throws QuorateError `compacted` if that history is gone; `schemaFailed`; `preconditionFailed`, also if other clients keep publishing
+ * Restores an earlier state as a new revision.
+ * @param to its revision, or a function that finds the revision of the last publication, to restore the state before that
+ * @throws QuorateError `compacted` if that state is gone; `conflict` if there was none; `schemaFailed`; `preconditionFailed`, also if other clients keep publishing
  */
 export async function rollBackConfig(
   context: RecipeContext,
   name: string,
-  to: number,
+  to: number | (() => Promise<number>),
   { ifRevisions, ...options }: RollBackOptions = {},
 ): Promise<{ readonly revision: number; readonly changed: readonly string[] }> {
-  const request = ["rollback", to];
+  const request = ["rollback", typeof to === "number" ? to : null];
   const done = await publishedBefore(context, name, request, options);
   if (done !== undefined) return { revision: done, changed: await changedAt(context, name, done, options) };
-  const old = await readPastConfig(context, name, { revision: to, signal: options.signal });
-  for (let tries = 1; ; tries++) {
-    const now = await readConfig(context, name, { signal: options.signal });
-    if (ifRevisions !== undefined && !isAsExpected(now, ifRevisions)) {
+  const { signal } = options;
+  let now = await readConfig(context, name, { signal });
+  const old = await (typeof to === "number"
+    ? readPastConfig(context, name, { revision: to, signal })
+    : readPrevious(context, name, await to(), signal));
+  // A publication that arrives meanwhile is not the one that the caller wants to undo.
+  const expected = ifRevisions ?? (typeof to === "number" ? undefined : revisionsOf(now));
+  for (let tries = 1; ; tries++, now = await readConfig(context, name, { signal })) {
+    if (expected !== undefined && !isAsExpected(now, expected)) {
       throw errPreconditionFailed("the configuration has been changed in the meantime", now.revision);
     }
-    const changes = differences(now, old);
+    const changes = differences(now, old).map((change) => ({ ...change, ifRevision: now.entries.get(change.key)?.revision ?? 0 }));
     // With a key, even a no-op is recorded: a late retry must not undo newer changes.
     if (changes.length === 0 && options.idempotencyKey === undefined) return { revision: now.revision, changed: [] };
     // Requires that everything is still as it was read: nothing added, changed or deleted.
     const nothingNewer: Compare = { ...keysUnder(configPrefix(name)), target: "mod", operator: "less", value: now.revision + 1 };
-    const asRead = [...now.entries].map(([key, { revision }]) => modifiedAt(configKey(name, key), revision));
+    const unchanged = [...now.entries].filter(([key, { value }]) => old.entries.get(key)?.value === value);
+    const asRead = unchanged.map(([key, { revision }]) => modifiedAt(configKey(name, key), revision));
     const changed = changes.map(({ key }) => key);
     const listed = utf8Encode(JSON.stringify(changed));
     const note = listed.length <= NOTE_BYTES_MAX ? listed : undefined;
@@ -561,6 +612,21 @@ export async function rollBackConfig(
     }
   }
 }
+
+/** The state before a publication. @param publishedAt 0 if none is known @throws QuorateError `conflict` if that state has no values */
+async function readPrevious(
+  context: RecipeContext,
+  name: string,
+  publishedAt: number,
+  signal: AbortSignal | undefined,
+): Promise<ConfigSnapshot> {
+  const before = publishedAt > 1 ? await readConfig(context, name, { revision: publishedAt - 1, signal }) : undefined;
+  if (before !== undefined && before.entries.size > 0) return before;
+  throw errConflict(`the configuration ${JSON.stringify(name)} has no previous publication to return to`);
+}
+
+const revisionsOf = ({ entries }: ConfigSnapshot): Record<string, number> =>
+  Object.fromEntries(Array.from(entries, ([key, { revision }]) => [key, revision]));
 
 /** @internal The keys that a rollback has changed, according to the record of its request. */
 export async function rolledBackKeys(context: RecipeContext, name: string, note: Bytes, revision: number): Promise<readonly string[]> {

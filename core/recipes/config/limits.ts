@@ -7,7 +7,7 @@ import type { Store } from "../client-port.ts";
 export const CHANGES_MAX = 5_000;
 /** Members exchange at most 64 MiB at once. A rollback can exceed that although its request is small. */
 const VALUES_MIB_MAX = 48;
-/** Room for the schema, the dedup records and a guard. */
+/** Room for the schema, the record of the publication, the dedup records and a guard. */
 const OTHER_OPS = 16;
 
 /** The `Store.opsMax` that a member grants to the operations of configurations, unless `--max-txn-ops` is higher. */

@@ -172,6 +172,12 @@ async function writeClockCorrection(send: Send, name: string): Promise<void> {
   await send("POST", `/v1/queues/${name}-at?at=${new Date(WRITTEN_AT_MS + 30 * 86_400_000).toISOString()}`, "next month");
 }
 
+/** Records of publications that add, replace, delete and only rewrite values. */
+async function writePublications(send: Send, name: string): Promise<void> {
+  const bodies = [{ set: { a: 1, b: "é" } }, { set: { a: 2 }, delete: ["b"] }, { set: { a: 2 } }];
+  for (const body of bodies) await send("PATCH", `/v1/config/${name}-published`, body);
+}
+
 /** Writes keys, a lease, a user and recipes, all called `name`. All push targets end up paused. */
 export async function writeContent(send: Send, name: string, writer: Writer): Promise<Issued> {
   const routes = await listRoutes(send);
@@ -223,6 +229,7 @@ export async function writeContent(send: Send, name: string, writer: Writer): Pr
   if (writer.isAfter("05ebb5c5")) await writeTokenExpiries(send, name);
   if (writer.isAfter("ac7dc8f2")) await writeServiceStatements(send, name);
   if (writer.isAfter("324e1c36")) await writeClockCorrection(send, name);
+  if (writer.isAfter("324e1c36")) await writePublications(send, name);
   await writeSchedules(send, name, writer);
   const job = await writeJobs(send, name, writer);
   const derived = writer.isAfter("e37e182e") && { derived: await writeDerivedTokens(send, name, writer) };
@@ -480,6 +487,7 @@ export async function recordReads(
     }
     if (isAfter("4f778c2a")) paths.push(`topics/${name}/cursors/quiet`, "expired-services");
     if (isAfter("05ebb5c5")) paths.push(`services/${name}-announced`);
+    if (isAfter("324e1c36")) paths.push(`config/${name}-published/.history`);
     if (isAfter("324e1c36")) paths.push(`schedules/${name}-rewound`, "kv//quorate/clock");
     requests.push(...paths.map((path) => ["GET", `/v1/${path}`] as const));
   }

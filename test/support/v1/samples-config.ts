@@ -55,6 +55,8 @@ export const CONFIG_SAMPLES: readonly Sample[] = [
       return { path: "/v1/config/app/rollback", body: { to: revision } };
     },
   },
+  { method: "GET", path: `${CONFIG}/.history`, status: 200, request: () => ({ path: "/v1/config/app/.history" }) },
+  { method: "POST", path: `${CONFIG}/.history/erase`, status: 200, request: () => ({ path: "/v1/config/app/.history/erase" }) },
   { method: "DELETE", path: SCHEMA, status: 204, request: () => ({ path: "/v1/config/app/.schema" }) },
   { method: "PUT", path: ACK, status: 204, request: () => ({ path: "/v1/config/app/rollout/w1?ttl=30s", body: { revision: 5 } }) },
   { method: "GET", path: ROLLOUT, status: 200, request: () => ({ path: "/v1/config/app/rollout?quorum=all&wait=10ms" }) },

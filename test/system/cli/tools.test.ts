@@ -185,8 +185,13 @@ test("config: values are published atomically, read at past revisions, and rolle
   await quorate(["config", "publish", "shop", "color=red", "limit="]);
   expect((await quorate(["config", "get", "shop"])).stdout).toBe('color="red"\n');
   expect((await quorate(["config", "get", "shop", "--rev", revision])).stdout).toBe('color="blue"\nlimit=10\n');
-  await quorate(["config", "rollback", "shop", revision]);
+  const listed = (await quorate(["config", "history", "shop", "--show-values"])).stdout;
+  expect(listed).toMatch(/^\d+ 20\S+Z from [\d.]+\n {2}- color="blue"\n {2}\+ color="red"\n {2}- limit=10\n/);
+  expect((await quorate(["config", "history", "shop"])).stdout).toContain("\n  set color\n  deleted limit\n");
+  expect((await quorate(["config", "rollback", "shop"])).stdout).toMatch(/^published at revision \d+, which changes color, limit\n$/);
   expect((await quorate(["config", "get", "shop"])).stdout).toBe('color="blue"\nlimit=10\n');
+  expect((await quorate(["config", "rollback", "shop", revision])).stdout).toMatch(/^nothing has changed/);
+  expect((await quorate(["config", "history", "shop", "--erase"])).stdout).toMatch(/quorate compact \d+\n$/);
 });
 
 test("config publishes a number as a string if parsing would alter it", async () => {

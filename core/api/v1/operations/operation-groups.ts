@@ -8,7 +8,7 @@ import type { OperationGroup } from "../framework/operation-group.ts";
 export const GROUPS = {
   about: { tag: "about" },
   barriers: { tag: "barriers" },
-  config: { tag: "config", txnOpsMax: CONFIG_OPS_MAX, wrapStore: sharedStore },
+  config: { tag: "config", txnOpsMax: CONFIG_OPS_MAX, wrapStore: sharedStore, writesAsRecipe: true },
   counters: { tag: "counters", writesAsRecipe: true },
   elections: { tag: "elections" },
   fences: { tag: "fences", writesAsRecipe: true },

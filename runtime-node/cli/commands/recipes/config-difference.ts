@@ -55,7 +55,8 @@ export function shownDifference({ before, changes, repeated, kept, publishedAt, 
   };
 }
 
-function linesOf({ key, before, after }: Row): string[] {
+/** The lines of one key in a difference. */
+export function linesOf({ key, before, after }: Row): string[] {
   return [...(before === null ? [] : [`- ${key}=${before}`]), ...(after === null ? [] : [`+ ${key}=${after}`])];
 }
 
@@ -65,7 +66,7 @@ function kindOf({ before, after }: Row): "added" | "changed" | "deleted" {
 }
 
 /** Compact JSON, so that the type is visible and spacing is no difference. null: there is no value. */
-function compactJson(stored: Bytes | null | undefined): string | null {
+export function compactJson(stored: Bytes | null | undefined): string | null {
   if (stored === null || stored === undefined) return null;
   const value = parseConfigValue(stored, parseExactly);
   return value === undefined ? goQuote(stored) : JSON.stringify(value);

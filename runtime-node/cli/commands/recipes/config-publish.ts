@@ -65,7 +65,7 @@ export function publishCommand(): Command {
 }
 
 /** Values may be secrets, and output that goes anywhere but to a terminal usually ends up in a log. */
-function hidesValues({ keysOnly = false, showValues = false }: PublishFlags): boolean {
+export function hidesValues({ keysOnly = false, showValues = false }: Pick<PublishFlags, "keysOnly" | "showValues">): boolean {
   return keysOnly || !(showValues || (process.stdout.isTTY && process.stderr.isTTY));
 }
 

@@ -1,10 +1,12 @@
 /** `quorate config`: reads and publishes the values of a configuration. */
 import type { Command } from "commander";
-import { utf8Decode } from "../../../../core/bytes/utf8.ts";
+import { utf8Decode, utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { type ConfigSnapshot, readConfig, subscribeConfig } from "../../../../core/recipes/config/config.ts";
 import { printedJson, printedLines } from "../../../import/printed-config.ts";
+import { inOneLine } from "../../../visible-text.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
 import { printOutages } from "../../../connection/outage-log.ts";
+import { historyCommand } from "./config-history.ts";
 import { publishCommand } from "./config-publish.ts";
 import { shutdownSignal } from "./hold-command.ts";
 import type { Shown } from "../../output/printer.ts";
@@ -19,10 +21,12 @@ export function command(): Command {
     "config get shop",
     "config get shop --rev 42        # the values at revision 42",
     "config get staging | quorate config publish shop -   # copies the values",
+    "config history shop",
+    "config rollback shop            # undoes the last publication",
     "config rollback shop 42",
     "config watch shop",
   ]);
-  for (const part of [get(), publishCommand(), rollBack(), watch()]) group.addCommand(part);
+  for (const part of [get(), publishCommand(), historyCommand(), rollBack(), watch()]) group.addCommand(part);
   return group;
 }
 
@@ -49,14 +53,19 @@ function get(): Command {
 }
 
 function rollBack(): Command {
-  const command = newCommand("rollback", "publish the values of an earlier revision again")
+  const command = newCommand("rollback", "publish the previous values again, or those of an earlier revision")
     .argument("<name>", NAME)
-    .argument("<revision>", "revision whose values to restore");
+    .argument("[revision]", "revision whose values to restore (default: the one before the last publication)");
   return onCluster(command, async ({ cluster, print, hintAtNamespaces }, [name, to]) => {
     hintAtNamespaces();
     const path = `/v1/config/${encodeURIComponent(name!)}/rollback`;
-    const { revision } = await cluster.v1<{ revision: number }>("POST", path, { to: wholeOf(to!, "the revision") });
-    print.show({ simple: () => `published at revision ${revision}\n`, json: () => ({ revision }) });
+    const body = { to: to === undefined ? undefined : wholeOf(to, "the revision") };
+    const { revision, changed } = await cluster.v1<{ revision: number; changed: string[] }>("POST", path, body);
+    const text =
+      changed.length === 0
+        ? "nothing has changed: the configuration already has these values"
+        : `published at revision ${revision}, which changes ${changed.toSorted().join(", ")}`;
+    print.show({ simple: () => utf8Encode(`${inOneLine(text)}\n`), json: () => ({ revision, changed }) });
   });
 }
 

@@ -300,12 +300,8 @@ describe("Validate values", () => {
     expect(warnings).toEqual([expect.stringContaining('"check" until it has a schema')]);
   });
 
-  test.each([
-    ["on the server", false],
-    ["in the client, as with etcd", true],
-  ])("check may be async, and existing values are not checked, if the recipe runs %s", async (_, isInClient) => {
+  test("check may be async, and existing values are not checked", async () => {
     const check = (_schema: unknown, _key: string, value: unknown): Promise<string | null> => Promise.resolve(value === 1 ? "taken" : null);
-    Object.defineProperty(q.store, "recipes", { value: isInClient });
     const checked = q.config("app", { check });
     const before = await store.run(config.set("old", 1));
     await store.run(config.setSchema(PORTS));

@@ -44,6 +44,11 @@ const publish = (values: object): Promise<number> =>
     }),
   );
 
+async function forgetHistory(): Promise<void> {
+  await store.run(q.config(name).eraseHistory());
+  await store.run(store.compact());
+}
+
 type Reader = (schema: StandardSchema<unknown, object>, options?: ConfigOptions) => () => Promise<[values: unknown, isStale: unknown]>;
 
 const READERS = {
@@ -166,6 +171,7 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
     expect(await running()).toMatchObject([values, true]);
     expect(await open(schema)()).toMatchObject([values, true]);
     await store.run(store.compact());
+    if (publications.length <= 20) expect(await open(schema)()).toMatchObject([values, true]);
     await publish({ greeting: "last" });
     expect(await running()).toMatchObject([{ ...values, greeting: "last" }, true]);
   });
@@ -177,7 +183,7 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
 
   test.for([[], ["max"]].map((path) => ({ path })))("uses no defaults for a broken rule at $path without history", async (where) => {
     for (const values of [{ max: 5 }, { min: 9 }, { limit: 2 }]) await publish(values);
-    await store.run(store.compact());
+    await forgetHistory();
     await expect(open(Bounds.refine(isOrdered, where))()).rejects.toThrow(/does not match|status 503/);
   });
 
@@ -197,15 +203,18 @@ describe.each<[string, Reader]>(Object.entries(READERS))("%s", (_, open) => {
     await publish({ host: "b" });
     await publish({ host: undefined });
     expect(await open(WithHost)()).toEqual([{ greeting: "hello", limit: 1, host: "b" }, true]);
+    await publish({ limit: 2 });
+    await store.run(store.compact());
+    expect(await open(WithHost)()).toEqual([{ greeting: "hello", limit: 2, host: "b" }, true]);
   });
 
   test.for<[string, object[], boolean]>([
     ["the first value of a key is invalid", [{ greeting: 10_115 }], false],
-    ["the valid value has been compacted", [{ greeting: "hi" }, { greeting: 1 }], true],
+    ["the valid value has been erased", [{ greeting: "hi" }, { greeting: 1 }], true],
     ["the first value of a key breaks a rule", [{ min: 200 }], false],
   ])("uses no default, and fails until that is corrected, if %s", async ([, publications, isCompacted]) => {
     for (const values of publications) await publish(values);
-    if (isCompacted) await store.run(store.compact());
+    if (isCompacted) await forgetHistory();
     const read = open(Bounds.refine(isOrdered));
     await expect(read()).rejects.toThrow(/publish valid ones|status 503/);
     await publish({ greeting: undefined, min: undefined });

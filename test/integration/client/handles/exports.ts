@@ -29,7 +29,8 @@ const WITHOUT_REQUESTS = `
 
 /** Nothing runs in the client after these have returned. */
 const SINGLE_CALLS = `
-  LockTxn Txn TxnBranch acknowledge acknowledgeConfig announceService barrierState breakLock cancelMessage checkFence deleteCounter
+  LockTxn Txn TxnBranch acknowledge acknowledgeConfig announceService barrierState breakLock cancelMessage checkFence configHistory eraseConfigHistory
+  deleteCounter
   deleteCursor deleteLimit deleteQueue deleteSchedule deleteSemaphore deleteSubscription deleteTask deleteTopic directTask
   electionState enqueue forgetWorker getSubscription getTarget limitState listSchedules listServices listSubscriptions lockState
   openBarrier pauseSchedule pauseTarget pickInstance pickNode publish purgeDead putSchedule queueState readConfig readCounter readGate

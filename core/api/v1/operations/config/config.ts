@@ -21,6 +21,7 @@ import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
+import { configHistoryOperations, keeperOf, listPublications } from "./config-history.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { lastChange } from "./last-change.ts";
@@ -39,6 +40,7 @@ import { GROUPS } from "../operation-groups.ts";
 
 const params = z.object({ name: nameParam });
 const keyParams = z.object({ name: nameParam, key: nameParam });
+const GONE = "Returns 410 if that state has been compacted, and is not among the last publications.";
 const publishedOut = z.object({ revision: z.int() });
 
 const valuesOut = {
@@ -69,9 +71,10 @@ function conditionIn(headers: z.output<typeof matchHeaders>): ConfigChange["ifRe
 
 type Publishing = Call<z.output<typeof params>, unknown, { readonly "idempotency-key"?: string | undefined }>;
 
-function publish({ params: { name }, headers, context, signal, services }: Publishing, changes: readonly ConfigChange[]): Promise<AsOf> {
-  const options = { idempotencyKey: headers["idempotency-key"], signal };
-  return withSchemaCheck(services.schemas, (check) => publishConfig(context, name, changes, { ...options, check }));
+function publish(call: Publishing, changes: readonly ConfigChange[]): Promise<AsOf> {
+  const { params, headers, context, signal, services } = call;
+  const options = { idempotencyKey: headers["idempotency-key"], keeper: keeperOf(call), signal };
+  return withSchemaCheck(services.schemas, (check) => publishConfig(context, params.name, changes, { ...options, check }));
 }
 
 const put = operation("PUT", "/v1/config/{name}/{key}", () => ({
@@ -161,7 +164,7 @@ const get = operation("GET", "/v1/config/{name}/{key}", () => ({
   summary: "Returns a value, current or at an earlier revision.",
   params: keyParams,
   query: z.object({
-    revision: revisionParam.optional().describe("The value at this revision. Returns 410 if that history has been compacted."),
+    revision: revisionParam.optional().describe(`The value at this revision. ${GONE}`),
   }),
   replies: { 200: { description: "The value.", schema: z.unknown(), bytes: true, headers: { etag: "Revision of the last change." } } },
   handle: async ({ params: { name, key }, query, context, signal }) => {
@@ -183,9 +186,7 @@ const list = operation("GET", "/v1/config/{name}", () => ({
   query: z.object({
     revision: revisionParam
       .optional()
-      .describe(
-        "The values at this revision; not for streams, which resume with `Last-Event-ID`. Returns 410 if that history has been compacted.",
-      ),
+      .describe(`The values at this revision; not for streams, which resume with \`Last-Event-ID\`. ${GONE}`),
     wait: waitParam,
     conflate: flagParam.describe("For streams: a slow reader gets only the newest state."),
   }),
@@ -280,11 +281,15 @@ const rollBack = operation("POST", "/v1/config/{name}/rollback", () => ({
   group: GROUPS.config,
   repeat: "note",
   recordsReply: "always",
-  summary: "Publishes the values of an earlier revision again. Returns 410 if that history has been compacted.",
+  summary: `Publishes the values of an earlier revision again. ${GONE}`,
   params,
   headers: z.object({ "idempotency-key": idempotencyKey }),
   body: z.strictObject({
-    to: z.int().min(1).describe("Revision whose values are published again."),
+    to: z
+      .int()
+      .min(1)
+      .optional()
+      .describe("Revision whose values are published again. Default: the one before the last publication; returns 409 if it has none."),
     if: objectOf(z.int().min(1))
       .optional()
       .describe("`revisions` of the state to roll back from. Returns 412 if any key has been added, changed or deleted since."),
@@ -292,13 +297,19 @@ const rollBack = operation("POST", "/v1/config/{name}/rollback", () => ({
   replies: {
     200: {
       description: "The values are published.",
-      schema: z.object({ revision: z.int(), changed: z.array(z.string()).describe("Keys whose values have changed.") }),
+      schema: z.object({
+        revision: z.int(),
+        changed: z.array(z.string()).describe("Keys whose values have changed. Empty if the values were the same."),
+      }),
     },
   },
-  handle: async ({ params: { name }, headers, body, context, signal, services }) => {
-    const options = { idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, signal };
+  handle: async (call) => {
+    const { headers, body, context, signal, services } = call;
+    const { name } = call.params;
+    const options = { idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, keeper: keeperOf(call), signal };
+    const lastPublication = async (): Promise<number> => (await listPublications(call, name)).publications[0]?.revision ?? 0;
     const { revision, changed } = await withSchemaCheck(services.schemas, (check) =>
-      rollBackConfig(context, name, body.to, { ...options, check }),
+      rollBackConfig(context, name, body.to ?? lastPublication, { ...options, check }),
     );
     return json(200, { revision, changed }, revision);
   },
@@ -368,6 +379,7 @@ export const configOperations = [
   getSchema,
   removeSchema,
   rollBack,
+  ...configHistoryOperations,
   rollout,
   acknowledge,
 ] as const;
