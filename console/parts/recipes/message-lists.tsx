@@ -53,7 +53,7 @@ export function MessageLists(props: QueueProps) {
           options={{ all: "Any", ...STATES }}
           onInput={(value) => setTyped({ ...typed, state: value })}
         />
-        <button>Find</button>
+        <button>Search</button>
       </form>
       {id !== "" ? (
         <Lookup {...props} id={id} />

@@ -97,10 +97,10 @@ export function recipesSuite(lab: () => ConsoleLab): void {
       const id = await jobs.put("held", { group: "customer" });
       const found = page.locator("tr[data-message=Found]");
       await page.getByLabel("Group", { exact: true }).fill("customer");
-      await lab().button("Find").click();
+      await lab().button("Search", page.locator("main")).click();
       await found.getByText("the condition of its queue").waitFor();
       await page.getByLabel("Message ID").fill(id);
-      await lab().button("Find").click();
+      await lab().button("Search", page.locator("main")).click();
       await jobs.purge();
       await page.getByText("This message has finished or was removed.").waitFor();
     });
