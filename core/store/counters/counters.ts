@@ -16,7 +16,7 @@ import { type TakePlan, decideTake, formatTaken, formatUsages, parseUsages, refi
 const LINGER_MS = 15_000;
 /** Due subjects that a take handles. It makes at most two more due, so a busy store needs no other command. */
 const EXPIRED_BY_TAKE = 4;
-/** Due subjects that the command `expireSubjects` handles, which takes a few milliseconds. */
+/** Due subjects that the command `expireSubjects` handles, which takes about 20 ms. */
 const EXPIRED_BY_COMMAND = 1_000;
 
 /** The keys that count towards the total of a counter, besides its own. */

@@ -10,8 +10,6 @@ import type { SubjectList, SubjectRow, SubjectTable, SubjectTotals } from "../st
 const SUBJECT_OVERHEAD_BYTES = 200;
 /** A safe integer has at most this many digits in base 36. */
 const TIME_CHARS = 11;
-/** Building both trees anew is faster than removing more than this part of their entries. */
-const REBUILD_PART = 1 / 16;
 
 export const NO_SUBJECTS: SubjectTotals = { size: 0, bytes: 0, hash: 0 };
 
@@ -35,12 +33,12 @@ export function checkTotals(table: SubjectTable, indexed: number): void {
 }
 
 const dueKeyOf = ({ dueMs, key }: SubjectRow): Bytes => [dueMs.toString(36).padStart(TIME_CHARS, "0"), key].join("") as Bytes;
-const none = (): boolean => false;
+const all = (): boolean => true;
 
 export class MemorySubjectTable implements SubjectTable {
   totals = NO_SUBJECTS;
-  #byKey = new CountedTree<SubjectRow>(none, ({ key }) => key);
-  #byTime = new CountedTree<Bytes>(none, (dueKey) => dueKey);
+  #byKey = new CountedTree<SubjectRow>(all, ({ key }) => key);
+  #byTime = new CountedTree<Bytes>(all, (dueKey) => dueKey);
 
   get(key: Bytes): SubjectRow | undefined {
     return this.#byKey.find(key);
@@ -63,22 +61,25 @@ export class MemorySubjectTable implements SubjectTable {
     this.#byTime.removeFound();
   }
 
+  /** If most rows are deleted, as with the limit that a flood has filled, it builds a new table of the others. */
   delete({ from, to }: KeyBounds): void {
-    const isInside = (key: string): boolean => key >= from && (to === null || key < to);
-    const cursor = this.#byKey.seek(from);
-    const deleted: SubjectRow[] = [];
-    for (let row = cursor.step(false); row !== undefined && isInside(row.key); row = cursor.step(false)) deleted.push(row);
-    for (const row of deleted) this.totals = withRow(this.totals, row, -1);
-    if (deleted.length > this.#byKey.size * REBUILD_PART) {
-      this.#byKey.load(this.rows().filter(({ key }) => !isInside(key)));
-      this.#byTime.load(this.#byTime.entriesFrom(EMPTY, Infinity).filter((dueKey) => !isInside(dueKey.slice(TIME_CHARS))));
-      return;
+    const count = this.#byKey.countBetween(from, to);
+    if (count > this.#byKey.size / 2) {
+      const rest = new MemorySubjectTable();
+      for (const row of this.#rowsFrom(EMPTY, this.#byKey.rank(from))) rest.set(row);
+      if (to !== null) for (const row of this.#rowsFrom(to, Infinity)) rest.set(row);
+      return this.adopt(rest);
     }
-    for (const row of deleted) {
+    for (const row of this.#rowsFrom(from, count)) {
       this.#byKey.find(row.key);
       this.#byKey.removeFound();
       this.#unindex(row);
+      this.totals = withRow(this.totals, row, -1);
     }
+  }
+
+  #rowsFrom(key: Bytes, count: number): SubjectRow[] {
+    return this.#byKey.entriesFrom(key, count).slice(0, Math.max(0, count));
   }
 
   keyFrom(key: Bytes): Bytes | undefined {

@@ -104,7 +104,20 @@ export const EARLY_REVISION = 5;
 const ALL_KEYS = { key: "AA==", range_end: "AA==" };
 const DAY_SECONDS = 86_400;
 /** Properties that describe the responding server, or that time and runners change. */
-const VOLATILE = new Set(["header", "revision", "TTL", "ttl", "oldestAgeMs", "next", "cursor", "checked", "time", "unusable"]);
+const VOLATILE = new Set([
+  "header",
+  "revision",
+  "TTL",
+  "ttl",
+  "oldestAgeMs",
+  "next",
+  "cursor",
+  "checked",
+  "time",
+  "unusable",
+  "resetMs",
+  "retryAfterMs",
+]);
 
 /** The base URL of a namespace. */
 export function storeUrl({ url }: { readonly url: string }, namespace: string): string {
@@ -229,6 +242,7 @@ export async function writeContent(send: Send, name: string, writer: Writer): Pr
   if (writer.isAfter("05ebb5c5")) await writeTokenExpiries(send, name);
   if (writer.isAfter("ac7dc8f2")) await writeServiceStatements(send, name);
   if (writer.isAfter("324e1c36")) await writeClockCorrection(send, name);
+  if (writer.isAfter("324e1c36")) await writeSubjects(send, name);
   if (writer.isAfter("324e1c36")) await writePublications(send, name);
   await writeSchedules(send, name, writer);
   const job = await writeJobs(send, name, writer);
@@ -437,6 +451,12 @@ async function writeRequestRecords(send: Send, name: string): Promise<NonNullabl
   ];
 }
 
+/** A subject of a rate limit with two periods, the first of which was taken with an idempotency key. */
+async function writeSubjects(send: Send, name: string): Promise<void> {
+  await send("POST", `/v1/limits/${name}-plan/tenant?limit=3&per=30d&n=2`, undefined, { "idempotency-key": name });
+  await send("POST", `/v1/limits/${name}-plan/tenant?limit=1&per=29d&burst=9&n=4`);
+}
+
 /** Sets the limits of the namespace `orders`, and deletes another. @param admin may manage namespaces */
 export async function writeRegistry(admin: Send): Promise<RegistryRecord> {
   const limits = { quotaBytes: 50_000_000, maxLeases: 5_000, maxWatches: 600, requestsPerSecond: 70_000 };
@@ -487,6 +507,8 @@ export async function recordReads(
     }
     if (isAfter("4f778c2a")) paths.push(`topics/${name}/cursors/quiet`, "expired-services");
     if (isAfter("05ebb5c5")) paths.push(`services/${name}-announced`);
+    if (isAfter("324e1c36"))
+      paths.push(...["limit=3&per=30d", "limit=1&per=29d&burst=9"].map((rule) => `limits/${name}-plan/tenant?${rule}`));
     if (isAfter("324e1c36")) paths.push(`config/${name}-published/.history`);
     if (isAfter("324e1c36")) paths.push(`schedules/${name}-rewound`, "kv//quorate/clock");
     requests.push(...paths.map((path) => ["GET", `/v1/${path}`] as const));
