@@ -22,11 +22,6 @@ function isNotApplied(error: unknown): boolean {
   return isQuorateError(error) && (error.reason === "noLeader" || error.reason === "tooManyRequests");
 }
 
-/** An idempotency key that makes the retries of one call safe. A member needs none, because its API records requests. */
-export function retryKeyOf({ store, host }: RecipeContext): string | undefined {
-  return store.isMember === true ? undefined : host.randomBytes(12).join("-");
-}
-
 /** Runs a transaction that must not take effect twice. Retries an unknown outcome only if a dedup or request record prevents that. */
 export function commitOnce(
   context: RecipeContext,

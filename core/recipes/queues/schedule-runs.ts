@@ -21,7 +21,7 @@ export interface StoredRun {
   readonly outcome?: "skipped" | "missed" | "failed";
   /**
    * Stored instead of `id`, which depends on the revision of the write: the position of the message in its transaction. Releases before 0.4
-   * copy this field when they run or stop the schedule, so it only counts while the next time is the same and there is no problem.
+   * have copied this field when they ran or stopped the schedule, so it only counts while the next time is the same and there is no problem.
    */
   readonly pending?: { readonly index: number; readonly nextAtMs: number | null };
 }
