@@ -4,7 +4,7 @@
  */
 import { EMPTY } from "../bytes/bytes.ts";
 import { utf8Decode } from "../bytes/utf8.ts";
-import { isQuorateError } from "../errors.ts";
+import { isQuorateError, isReason } from "../errors.ts";
 import type { AuditedAction, Member, PeerInfo, ProposalAttributes, ClusterChange, RequestAudit } from "../replica/member.ts";
 import type { AuthChange } from "../store/auth/auth-change.ts";
 import { touchCommand } from "../store/auth/touched-keys.ts";
@@ -94,6 +94,7 @@ export class AuditedMember extends ForwardingMember implements RequestAudit {
       if (done !== undefined) this.#audit({ ...this.#client, ...done, revision: applied.revision });
       return applied;
     } catch (error) {
+      if (isCounterCommand(body) && isReason(error, "conflict")) throw error; // like a transaction whose comparison fails
       this.#hasRefusal ||= isRefusal(error);
       this.#audit({ ...this.#client, ...(this.#written(body, undefined) ?? { operation: body.kind }), error: reasonOf(error) });
       throw error;

@@ -52,7 +52,7 @@ export function withScheduledStarts(rate: TargetRate, recent: readonly Starts[],
   return withStarts(rate, recent, nowMs - marginMs(rate), count);
 }
 
-/** Releases up to 0.8 stored when their token bucket is full again (counters/gcra.ts). What is missing from it counts as started now. */
+/** Releases up to 0.8 stored when their token bucket is full again (core/store/counters/gcra.ts). What is missing from it counts as started now. */
 function startsInBucket({ limit, perMs }: TargetRate, fullAtMs: unknown, nowMs: number): Starts[] {
   if (typeof fullAtMs !== "number" || fullAtMs <= nowMs) return [];
   const used = Math.min(limit, Math.ceil(((fullAtMs - nowMs) * limit) / perMs));
