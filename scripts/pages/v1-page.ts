@@ -5,17 +5,9 @@ import { v1Document } from "../../core/api/v1/framework/description.ts";
 import { packageVersion } from "../../runtime-node/package-version.ts";
 import { V1_DOORS } from "../../test/support/access/access-table.ts";
 import { PROJECT_ROOT } from "../../test/support/servers/start-quorate.ts";
+import { type Components, type Response, type Schema, replyLines } from "./v1-replies.ts";
 
 export const V1_PAGE = join(PROJECT_ROOT, "docs", "reference", "v1.md");
-
-/** The parts of zod's JSON Schema that the page shows. */
-interface Schema {
-  readonly $ref?: string;
-  readonly anyOf?: readonly Schema[];
-  readonly oneOf?: readonly Schema[];
-  readonly properties?: Readonly<Record<string, Schema>>;
-  readonly required?: readonly string[];
-}
 
 interface Parameter {
   readonly name: string;
@@ -29,11 +21,12 @@ interface Operation {
   readonly summary: string;
   readonly parameters?: readonly Parameter[];
   readonly requestBody?: { readonly description?: string; readonly content: Readonly<Record<string, { readonly schema: Schema }>> };
+  readonly responses: Readonly<Record<string, Response>>;
 }
 
 interface Document {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
-  readonly components: { readonly schemas: Readonly<Record<string, Schema>> };
+  readonly components: { readonly schemas: Components };
 }
 
 const HEAD = `# HTTP API
@@ -50,6 +43,8 @@ Each operation has up to three labels, followed by its own parameters:
 
 Parameters go into the query string unless they are marked as headers.
 
+The statuses of its replies come last, each with an example of the body. In the examples, \`"…"\` stands for any text or value, and \`NAME\` for a name of yours. A key, value or message body that is not UTF-8 is \`{"base64":"…"}\` instead of text. Every operation can also fail with an [error](#errors).
+
 ## Conventions
 
 - **Names** have 1 to 256 bytes, and are percent-encoded in a path. A slash is \`%2F\`, except in the keys of \`/v1/kv\`. Because URLs drop the segments \`.\` and \`..\`, write those as \`%FF.\` and \`%FF..\`.
@@ -59,7 +54,7 @@ Parameters go into the query string unless they are marked as headers.
 - **Credentials** go into the header \`Authorization\`, as \`Bearer TOKEN\` or with Basic authentication. A link can have \`?token=\` instead.
 - **Conditions:** an operation accepts \`If-Match\`, \`If-None-Match\` and \`Quorate-Ack\` if it lists them. Otherwise the request gets status 400, except for a read with \`If-None-Match\`.
 - **Bodies** are sent whole and uncompressed. A request with \`Content-Encoding\` or \`Content-Range\` gets status 400.
-- **Long polling:** send \`wait=20s\`, and the ETag of the last response in \`If-None-Match\`. Status 304 means that nothing has changed in that time.
+- **Long polling:** send \`wait=20s\`. To wait for a change of a key or a list, also send the ETag of the last response in \`If-None-Match\`. How a wait ends without a result depends on the operation: 304 for such a read, 204 for a take, a watch or the events of a topic, 423 for a lock or a barrier, 202 if you stay queued or in a rendezvous, and 200 for a rollout. Replies with 204 and 304 have no body.
 - **Early headers:** with \`Quorate-Early-Headers: true\`, a request with \`wait\` and without \`If-None-Match\` gets status 200 and that header after 25 ms, if it has no response by then. An event stream follows, whose event \`reply\` has the real \`status\`, \`headers\` and \`body\`, as text. If the stream ends before that, the outcome is unknown. Metrics and middleware see status 200. The JavaScript client uses this in Workers.
 - **Event streams:** with \`Accept: text/event-stream\`, the response has the current state and then the changes. Send \`Last-Event-ID\` to resume a stream.
 - **WebSockets:** at \`/v1/watch\`, the message \`{"id":"a","watch":{"prefix":"jobs/","after":41}}\` starts a watch, and \`{"id":"a","cancel":true}\` ends it. Changes arrive as \`{id, event, data}\`.
@@ -153,7 +148,7 @@ function accessOf(name: string): string {
   return entries.map((entry) => `\`${entry.replace(/:.*:/, ":NAME:")}\``).join(" and ");
 }
 
-function section(name: string, operation: Operation, known: Document["components"]["schemas"], common: readonly Parameter[]): string {
+function section(name: string, operation: Operation, known: Components, common: readonly Parameter[]): string {
   const { summary, requestBody } = operation;
   const parameters = parametersOf(operation);
   const accepted = parameters.filter((one) => common.some((other) => isSame(one, other)));
@@ -165,6 +160,7 @@ function section(name: string, operation: Operation, known: Document["components
     ...(body.length === 0 ? [] : [`- **Body:** ${body.join(" ")}`]),
     ...(accepted.length === 0 ? [] : [`- **Accepts:** ${accepted.map(mention).join(", ")}`]),
     ...parameters.filter((one) => !accepted.includes(one)).map(parameterLine),
+    ...replyLines(operation.responses, known),
   ].join("\n");
 }
 
@@ -175,7 +171,7 @@ function parameterLine(parameter: Parameter): string {
 }
 
 /** The field names of an object; optional ones end with a question mark. */
-function fieldsOf({ $ref, anyOf, oneOf, properties = {}, required = [] }: Schema, known: Document["components"]["schemas"]): string[] {
+function fieldsOf({ $ref, anyOf, oneOf, properties = {}, required = [] }: Schema, known: Components): string[] {
   if ($ref !== undefined) return fieldsOf(known[$ref.slice($ref.lastIndexOf("/") + 1)]!, known);
   const choices = (anyOf ?? oneOf ?? []).flatMap((one) => fieldsOf(one, known));
   return [...choices, ...Object.keys(properties).map((name) => `${name}${required.includes(name) ? "" : "?"}`)];
