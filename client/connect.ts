@@ -9,7 +9,7 @@ import type { Host, RecipeContext } from "../core/recipes/client-port.ts";
 import type { ObjectBinding } from "./transport/binding.ts";
 import { type KnownStore, knownStore } from "./transport/known-stores.ts";
 import { log } from "./log.ts";
-import { type ClientHost, type Platform, platform } from "./host.ts";
+import { type ClientHost, type Platform, platform, timer } from "./host.ts";
 import { type Fetch, type HttpStore, type OpenSocket, type RetryOptions, type Token, httpStore } from "./transport/http-store.ts";
 import { Keys } from "./keys/keys.ts";
 import { markDynamic, stopPrerendering } from "./prerendering.ts";
@@ -194,6 +194,7 @@ function hostOf(place: Platform, clock: StoreClock, known: KnownStore, { waitUnt
     clockMs: () => clock.nowMs(),
     aheadMs: () => clock.aheadMs(),
     sleep: (ms, signal) => place.sleep(ms, signal),
+    timer: place === platform ? timer : undefined,
     sleepUnref: (ms) => place.sleepUnref?.(ms) ?? place.sleep(ms),
     randomBytes: (count) => place.randomBytes(count),
     background: (work) => waitUntil?.(work),

@@ -56,30 +56,35 @@ function randomBytes(count: number): Uint8Array {
   return pool.slice(poolOffset, (poolOffset += count));
 }
 
+/** The `timer` of a host with the default platform. */
+export function timer(ms: number, task: () => void): () => void {
+  let current: ReturnType<typeof setTimeout>;
+  const wait = (leftMs: number): void => {
+    current = leftMs > TIMER_MS_MAX ? setTimeout(() => wait(leftMs - TIMER_MS_MAX), TIMER_MS_MAX) : setTimeout(task, leftMs);
+  };
+  wait(Math.ceil(ms));
+  return () => clearTimeout(current);
+}
+
 export const platform: Platform = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
   sleep: (ms, signal) =>
     new Promise((resolve, reject) => {
-      const end = (): void => {
+      const cancel = timer(ms, () => {
         unlink();
         resolve();
-      };
-      let timer: ReturnType<typeof setTimeout>;
-      const wait = (leftMs: number): void => {
-        timer = leftMs > TIMER_MS_MAX ? setTimeout(() => wait(leftMs - TIMER_MS_MAX), TIMER_MS_MAX) : setTimeout(end, leftMs);
-      };
-      wait(Math.ceil(ms));
+      });
       const unlink = whenAborted(signal, () => {
-        clearTimeout(timer);
+        cancel();
         reject(signal!.reason as Error);
       });
     }),
   sleepUnref: (ms) =>
     new Promise((resolve) => {
-      const timer = setTimeout(resolve, ms) as number | { unref?(): unknown };
-      if (typeof timer === "object") timer.unref?.();
-      else (globalThis as { readonly Deno?: { unrefTimer?(id: number): void } }).Deno?.unrefTimer?.(timer);
+      const handle = setTimeout(resolve, ms) as number | { unref?(): unknown };
+      if (typeof handle === "object") handle.unref?.();
+      else (globalThis as { readonly Deno?: { unrefTimer?(id: number): void } }).Deno?.unrefTimer?.(handle);
     }),
   randomBytes,
 };

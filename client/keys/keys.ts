@@ -339,10 +339,12 @@ export class Keys<T, In = T> {
     const compare = ifRevision === undefined ? [] : [modifiedAt(at.key, ifRevision)];
     // Without the value, the result is small enough to be stored for a retry. With the caller's idempotency key, the request is
     // fingerprinted, so its form must not change. A plain write has no conflict to report, and so needs no permission to read.
-    const readBack = rangeOp(at, { keysOnly: options.idempotencyKey === undefined });
     const isPlain = compare.length === 0 && !ack && options.idempotencyKey === undefined;
-    const request = txnOf(compare, [operation], isPlain ? [] : [readBack]);
-    const result = await acknowledgeWith([ack], options.signal, () => this.#context.store.txn(ack?.guard(request) ?? request, options));
+    const request = txnOf(compare, [operation], isPlain ? [] : [rangeOp(at, { keysOnly: options.idempotencyKey === undefined })]);
+    const { store } = this.#context;
+    const result = await (ack
+      ? acknowledgeWith([ack], options.signal, () => store.txn(ack.guard(request), options))
+      : store.txn(request, options));
     if (result.succeeded) return { revision: result.revision, response: result.responses[0] };
     const revision = foundAt(result, 0)[0]?.modRevision ?? 0;
     throw ack && (ifRevision ?? revision) === revision ? errReceiptExpired() : this.#conflict(key, ifRevision, revision);

@@ -142,15 +142,14 @@ async function waitFor<Held extends Hold>(
     const { isAnswered, cancel } = joining;
     return async () => isAnswered || (await cancel()) || requests > 1;
   };
-  const acquire = (): Promise<Held | Ticket> =>
-    within(host, [signal, session?.signal], undefined, async (over) => {
-      // Only a request that does not wait can be batched. If the resource is not free, it joins the wait queue, and the next one waits.
-      const triesFirst = load.acquisitions <= TRIES_FIRST_MAX && operationStore(context)?.expectCall?.();
-      const found = await untilGranted(context, store, resource, { untilMs, signal: over, triesFirst }, send, session, id !== undefined);
-      if (staysQueued || !("position" in found)) return found;
-      await releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined }, true);
-      throw errHeld(resource.what);
-    });
+  const acquire = async (over: AbortSignal | undefined): Promise<Held | Ticket> => {
+    // Only a request that does not wait can be batched. If the resource is not free, it joins the wait queue, and the next one waits.
+    const triesFirst = load.acquisitions <= TRIES_FIRST_MAX && operationStore(context)?.expectCall?.();
+    const found = await untilGranted(context, store, resource, { untilMs, signal: over, triesFirst }, send, session, id !== undefined);
+    if (staysQueued || !("position" in found)) return found;
+    await releaseByLease(context, store, resource, lease, { keepsLease: session !== undefined }, true);
+    throw errHeld(resource.what);
+  };
   let isLate = false;
   const failed = (error: unknown): Cancel | undefined => {
     // At the timeout, a duplicate of the request may have removed the entry first.
@@ -160,7 +159,13 @@ async function waitFor<Held extends Hold>(
   };
   load.acquisitions++;
   try {
-    return await (session ? undoIfFailed(context, { session, prefix, signal }, acquire, failed) : acquire());
+    if (session === undefined) return await acquire(signal);
+    return await undoIfFailed(
+      context,
+      { session, prefix, signal },
+      () => within(host, [signal, session.signal], undefined, acquire),
+      failed,
+    );
   } catch (error) {
     // Only for a lease that this call has generated. A release by name would keep it if its entry is already gone.
     const revoke = (): Promise<void> => context.store.revoke(lease, CLEAN_UP);

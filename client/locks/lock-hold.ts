@@ -13,7 +13,7 @@ import { isUnknown } from "../../core/recipes/retry.ts";
 import { Hold, type ReleasingResult } from "../../core/recipes/session/hold.ts";
 import type { Compare, TxnRequest, TxnResult } from "../../core/store/command.ts";
 import { Txn, type TxnDone } from "../keys/txn.ts";
-import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "../wire/v1-messages.ts";
+import { type TxnMessage, txnJson, txnResultOf } from "../wire/v1-messages.ts";
 import type { ClientStore, TxnOptions } from "../wire/wire.ts";
 import { operationStore } from "../operations/operation.ts";
 import { parseResponse, pathWith } from "../wire/calls.ts";
@@ -153,7 +153,7 @@ async function sendGuarded(
     return { ...(responses[0] as TxnResult), revision };
   }
   const headers = { ...alwaysRetried(context.host, options.idempotencyKey).headers, "quorate-guard": hold.guardHeader };
-  const call = { method: "POST", headers, body: messageJson(txnMessage(request)), repeatable: true, batchable: true, decode: parseResult };
+  const call = { method: "POST", headers, body: txnJson(request), repeatable: true, batchable: true, decode: parseResult };
   return store.call({ ...call, ...QUEUEING, path: pathWith("/v1/txn", { release: endsLease }) }, options.signal);
 }
 

@@ -26,6 +26,7 @@ export function acknowledgeWith<T extends { readonly revision: number; readonly 
   signal: AbortSignal | undefined,
   write: () => Promise<T>,
 ): Promise<T> {
+  if (guards.length === 0) return write();
   let settle: (isAcknowledged: boolean) => void;
   const isAcknowledged = new Promise<boolean>((resolve) => (settle = resolve));
   // All in one step, and each only once, so that writes cannot wait for each other in a cycle.

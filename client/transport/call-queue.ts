@@ -90,8 +90,8 @@ const queuesByOwner = /* @__PURE__ */ new WeakMap<object, Record<string, SharedQ
 
 /** Returns the queue that the clients with the same owner, URL and timeout share. They must have the same clock. */
 export function callQueue(host: Host, owner: object, { url, attemptMs, probe }: CallQueueOptions): CallQueue {
-  return (call, silenceMs, signal) =>
-    (queuesOf(owner)[`${attemptMs} ${url}`] ??= sharedQueue(host, url, attemptMs))(call, silenceMs, signal, probe);
+  const name = `${attemptMs} ${url}`;
+  return (call, silenceMs, signal) => (queuesOf(owner)[name] ??= sharedQueue(host, url, attemptMs))(call, silenceMs, signal, probe);
 }
 
 function queuesOf(owner: object): Record<string, SharedQueue> {
@@ -186,8 +186,14 @@ function sharedQueue(host: Host, url: string, attemptMs: number): SharedQueue {
     const { active, queued } = lanes.find(({ name }) => name === laneName)!;
     const entry: Entry = { queuedMs: host.monotonicMs(), silenceMs, probe };
     let unlink: (() => void) | undefined;
-    queued.add(entry);
-    admit();
+    // The timer runs while any call is queued.
+    if (timer === undefined && aborted.size === 0 && active.size < LANE_CALLS_MIN) {
+      entry.sentMs = entry.queuedMs;
+      active.add(entry);
+    } else {
+      queued.add(entry);
+      admit();
+    }
     return {
       ready: active.has(entry)
         ? undefined

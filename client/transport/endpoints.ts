@@ -59,6 +59,7 @@ export function endpointsOf(urls: readonly string[], host: Pick<Host, "monotonic
     count: all.length,
     all,
     choose: (not) => {
+      if (all.length === 1) return all[0]!;
       const now = host.monotonicMs();
       /** Usable endpoints rank below 0, followed by failed, suspended and already tried ones. */
       const rank = (one: Endpoint): number =>

@@ -33,15 +33,17 @@ export type Probe = (endpoint: Endpoint, signal: AbortSignal) => Promise<unknown
 
 type Timing = Pick<Call<unknown>, "waitMs" | "checkMs">;
 
-/** When a request has last received a heartbeat, on the monotonic clock; -Infinity if it has not. */
+/** When a request has shown signs of life, on the monotonic clock. */
 export interface Heartbeat {
+  readonly sentMs: number;
+  /** When it has last received a heartbeat; -Infinity if it has not. */
   atMs: number;
 }
 
 /** The health checks of one client. Their results belong to all clients of the store. */
 export interface HealthChecks {
   /**
-   * Resolves when another member is known to serve and this one does not.
+   * Resolves when another member is known to serve and this one does not. Call it when the response is overdue.
    * @param signal fires when the request is over @throws the signal's reason
    */
   untilUnresponsive(endpoint: Endpoint, call: Timing, heartbeat: Heartbeat, signal: AbortSignal): Promise<void>;
@@ -94,11 +96,12 @@ export function healthChecks(host: Host, { endpoints, status }: KnownStore, prob
 
   return {
     untilUnresponsive: async (endpoint, call, heartbeat, signal) => {
-      const sentMs = host.monotonicMs();
-      while (endpoint.silentAt <= sentMs) {
-        await host.sleep(OVERDUE_MS, signal);
+      const { sentMs } = heartbeat;
+      for (;;) {
         if (heartbeat.atMs >= sentMs) await untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS, signal);
         if (endpoint.silentAt <= sentMs) await check(endpoint, call, sentMs);
+        if (endpoint.silentAt > sentMs) return;
+        await host.sleep(OVERDUE_MS, signal);
       }
     },
     cancelled: (endpoint, call) => void check(endpoint, call),
@@ -130,13 +133,13 @@ export async function probeWhileWaiting(
   signal: AbortSignal,
 ): Promise<void> {
   const { status, endpoints } = known;
-  const startedMs = host.monotonicMs();
+  const { sentMs } = heartbeat;
   // Each request to a Durable Object is billed, so it is only asked whether an outage has ended.
   while (!known.isHosted || status.failure) {
     const nowMs = host.monotonicMs();
     const intervalMs = status.failure ? OUTAGE_PROBE_MS : IDLE_PROBE_MS;
     // Only a response ends an outage.
-    const heardMs = status.failure ? startedMs : Math.max(startedMs, heartbeat.atMs);
+    const heardMs = status.failure ? sentMs : Math.max(sentMs, heartbeat.atMs);
     const leftMs = Math.max(heardMs, status.respondedMs, known.probedMs) + intervalMs - nowMs;
     if (leftMs >= 1) {
       await host.sleep(leftMs, signal);

@@ -3,17 +3,17 @@ import { ZERO } from "../../core/bytes/bytes.ts";
 import type { WatchRequest } from "../../core/recipes/client-port.ts";
 import { readOf } from "../../core/recipes/requests.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
-import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
+import { isTimeout } from "../../core/recipes/scope.ts";
 import type { Call, OperationStore, ClientStore } from "../wire/wire.ts";
 import { callQueue } from "./call-queue.ts";
 import { healthChecks } from "./health-checks.ts";
 import { leaseMethods } from "./lease-methods.ts";
-import { acrossRequests, isWorker } from "./request-context.ts";
+import { isWorker } from "./request-context.ts";
 import { type RequestOptions, type Requests, requestsOf } from "./requests.ts";
 import { resumedCall } from "./resumed-call.ts";
 import { RetriedCall } from "./retried-call.ts";
 import { ATTEMPT_MS, type RetryOptions, callTimeoutMs } from "./retry-policy.ts";
-import { type Token, type TokenSource, tokenSource } from "./token-source.ts";
+import { type CurrentToken, type Token, type TokenSource, awaitToken, tokenSource } from "./token-source.ts";
 import { type Watched, watchIterator } from "./watch-iterator.ts";
 
 export type { RetryOptions } from "./retry-policy.ts";
@@ -77,7 +77,7 @@ export function httpStore(options: HttpStoreOptions): HttpStore {
     expectCall: (): boolean => batches?.expect(endpoints.all) === true,
     origin,
     urls: endpoints.all.map(({ url }) => url),
-    identity: async () => [...origin, await acrossRequests(tokens.current())],
+    identity: async () => [...origin, await awaitToken(tokens.current())],
     givenFetch,
     caller,
     hasManyCallers: typeof caller !== "string",
@@ -134,7 +134,7 @@ function callSender(options: HttpStoreOptions, tokens: TokenSource, { exchange, 
 function watchedOf(request: WatchRequest, options: HttpStoreOptions, tokens: TokenSource, requests: Requests, store: HttpStore): Watched {
   const { wire, known, socketBody } = options;
   const { endpoints, status } = known;
-  let used: Promise<string> | undefined;
+  let used: CurrentToken | undefined;
   return {
     endpoints,
     status,
@@ -147,7 +147,7 @@ function watchedOf(request: WatchRequest, options: HttpStoreOptions, tokens: Tok
         const response = await requests.open(endpoint, call, used, signal);
         return (response.status !== 204 && response.body) || Number(response.headers.get("quorate-revision"));
       }
-      const secret = await unlessAborted(acrossRequests(used), signal);
+      const secret = await awaitToken(used, signal);
       return socketBody!(endpoint.url + call.path + (secret && `&token=${encodeURIComponent(secret)}`), signal);
     },
     readRevision: async (signal) => {

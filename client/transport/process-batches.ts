@@ -42,8 +42,9 @@ export interface Attempt {
   readonly fetch: (request: HttpRequest, signal: AbortSignal) => Promise<StoreResponse>;
 }
 
-interface Gathered extends Attempt {
-  readonly message: string;
+interface Gathered {
+  readonly attempt: Attempt;
+  readonly trace: Readonly<Record<string, string>>;
   /** undefined: the call is to be sent alone. */
   readonly resolve: (response: CallResponse | undefined) => void;
   readonly reject: (error: unknown) => void;
@@ -85,32 +86,36 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
   const isOffered = (url: string): boolean => offering.has(url) && monotonicMs() >= (refusedUntil.get(url) ?? -Infinity);
 
   const flush = (key: string): void => {
-    let batch: Gathered[] = [];
-    let chars = 0;
-    for (const call of gathering.get(key) ?? []) {
-      if (call.signal.aborted) continue;
-      if (chars + call.message.length > BATCH_CHARS_MAX) {
-        void sendBatch(batch);
-        [batch, chars] = [[], 0];
-      }
-      batch.push(call);
-      chars += call.message.length;
-    }
+    const calls = gathering.get(key)?.filter(({ attempt }) => !attempt.signal.aborted) ?? [];
     gathering.delete(key);
-    void sendBatch(batch);
+    if (calls.length < 2) return calls[0]?.resolve(undefined);
+    let messages: string[] = [];
+    let chars = 0;
+    for (const { attempt, trace } of [...calls]) {
+      const message = messageOf(attempt.request, trace);
+      if (chars + message.length > BATCH_CHARS_MAX) {
+        void sendBatch(calls.splice(0, messages.length), messages);
+        [messages, chars] = [[], 0];
+      }
+      messages.push(message);
+      chars += message.length;
+    }
+    void sendBatch(calls, messages);
   };
 
   /** Never rejects: the calls get the error. */
-  const sendBatch = async (batch: readonly Gathered[]): Promise<void> => {
+  const sendBatch = async (batch: readonly Gathered[], messages: readonly string[]): Promise<void> => {
     if (batch.length < 2) return batch[0]?.resolve(undefined);
-    const { url, fetch } = batch[0]!;
+    const { url, fetch } = batch[0]!.attempt;
     const connection = new AbortController();
     const unanswered = new Map(batch.entries());
-    for (const [index, { signal }] of unanswered)
+    for (const [index, { attempt }] of unanswered) {
+      const { signal } = attempt;
       whenAborted(signal, () => unanswered.delete(index) && unanswered.size === 0 && connection.abort(signal.reason));
+    }
     let response: StoreResponse;
     try {
-      const body = `{"calls":[${batch.map(({ message }) => message).join()}]}`;
+      const body = `{"calls":[${messages.join()}]}`;
       response = await fetch({ method: "POST", path: "/v1/calls", body }, connection.signal);
     } catch (error) {
       for (const { reject } of batch) reject(error);
@@ -142,14 +147,14 @@ function createBatches(defer: Defer, monotonicMs: () => number): ProcessBatches 
 
   const gather = (attempt: Attempt, trace: Readonly<Record<string, string>>): Promise<CallResponse | undefined> =>
     new Promise((resolve, reject) => {
-      const { url, token, request, signal } = attempt;
+      const { url, token, signal } = attempt;
       const key = `${url} ${token}`;
       if (!gathering.has(key)) {
         gathering.set(key, []);
         defer(() => flush(key));
       }
-      const count = gathering.get(key)!.push({ ...attempt, message: messageOf(request, trace), resolve, reject });
-      whenAborted(signal, () => reject(signal.reason as Error)); // the signal ends with the attempt
+      const count = gathering.get(key)!.push({ attempt, trace, resolve, reject });
+      whenAborted(signal, () => reject(signal.reason as Error)); // the signal is only used for this attempt
       if (count === CALLS_MAX) flush(key);
     });
 

@@ -2,7 +2,7 @@
 import { errBadField, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { AsOf, Host } from "../../core/recipes/client-port.ts";
 import { isOutOfSubrequests, isTransient } from "../../core/recipes/retry.ts";
-import { isTimeout, unlessAborted } from "../../core/recipes/scope.ts";
+import { isTimeout } from "../../core/recipes/scope.ts";
 import { forgetLostRevision } from "../wire/monotonic-reads.ts";
 import type { Call, HttpRequest, Wire, OperationStore } from "../wire/wire.ts";
 import { EARLY_HEADERS, finalResponse } from "./early-headers.ts";
@@ -11,12 +11,12 @@ import { foreignError } from "./foreign-error.ts";
 import { type KnownStore, learn } from "./known-stores.ts";
 import { neverSent } from "./never-sent.ts";
 import type { CallResponse, ProcessBatches, StoreResponse } from "./process-batches.ts";
-import { acrossRequests, isWorker } from "./request-context.ts";
+import { isWorker } from "./request-context.ts";
 import type { Sender } from "./retried-call.ts";
 import { sendOnce } from "./send-once.ts";
 import { connectInBackground, noteAttempt } from "./slow-connections.ts";
 import type { StoreClock } from "./store-clock.ts";
-import type { TokenSource } from "./token-source.ts";
+import { type CurrentToken, type TokenSource, awaitToken } from "./token-source.ts";
 import { uncached } from "./uncached.ts";
 import { withSubrequestLimit } from "./worker-limits.ts";
 
@@ -37,7 +37,7 @@ export interface RequestOptions {
 
 export interface Requests extends Pick<Sender, "exchange" | "probe"> {
   /** Sends a request whose response is read as a stream. */
-  readonly open: (endpoint: Endpoint, request: HttpRequest, token: Promise<string>, signal: AbortSignal) => Promise<StoreResponse>;
+  readonly open: (endpoint: Endpoint, request: HttpRequest, token: CurrentToken, signal: AbortSignal) => Promise<StoreResponse>;
 }
 
 /** Gets the response to one request. @param secret the token; empty if there is none */
@@ -51,15 +51,15 @@ const DOTS = /\/(?=(%2E){1,2}([/?]|$))/g;
 /** @param store gets the newest revision of the responses */
 export function requestsOf(options: RequestOptions, tokens: TokenSource, store: Pick<OperationStore, "seen">): Requests {
   const { wire, known, fetch, hasCustomFetch, host, clock, batches } = options;
+  const limits = { isCustom: hasCustomFetch, needsSameBody: hasCustomFetch };
+  let checkedSecret = "";
 
   const fetchAlone: Transmit<StoreResponse> = async ({ url }, secret, { method, path, headers, body }, signal) => {
-    const all = {
-      ...(typeof body === "string" && { "content-type": "application/json" }),
-      ...(secret && { authorization: wire.authorization(secret) }),
-      ...headers,
-    };
-    const init = uncached({ method, headers: all, ...(body !== undefined && { body }), signal });
-    const response = await sendOnce((once) => fetch(url + path, once), init, { isCustom: hasCustomFetch, needsSameBody: hasCustomFetch });
+    const all: Record<string, string> = typeof body === "string" ? { "content-type": "application/json" } : {};
+    if (secret) all["authorization"] = wire.authorization(secret);
+    const init: RequestInit = { method, headers: Object.assign(all, headers), signal };
+    if (body !== undefined) init.body = body;
+    const response = await sendOnce((once) => fetch(url + path, once), uncached(init), limits);
     batches?.learn(url, response.headers);
     return response;
   };
@@ -74,7 +74,7 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
       return finalResponse(await fetchAlone(endpoint, secret, { ...request, headers }, signal), onHeartbeat);
     };
 
-  const transmitFor = ({ waitMs, batchable }: Call<unknown>, onHeartbeat: () => void): Transmit<CallResponse> => {
+  const transmitFor = ({ waitMs, batchable }: Call<unknown>, onHeartbeat = (): void => {}): Transmit<CallResponse> => {
     // A call that waits needs a connection of its own: closing that is how the store learns that the caller has given up.
     if (waitMs) return isWorker() && wire.recipes === undefined ? fetchWithEarlyHeaders(onHeartbeat) : fetchAlone;
     return batches && batchable ? fetchBatched : fetchAlone;
@@ -88,17 +88,22 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
     transmit: Transmit<R>,
     endpoint: Endpoint,
     request: HttpRequest,
-    used: Promise<string>,
+    used: CurrentToken,
     signal: AbortSignal,
   ): Promise<R> => {
-    const { method, path, headers, body } = request;
-    const secret = await unlessAborted(acrossRequests(used), signal);
-    // `fetch` would reject the header with an error that looks like a network failure.
-    if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
+    const { path, headers } = request;
+    const secret = typeof used === "string" ? used : await awaitToken(used, signal);
+    signal.throwIfAborted();
+    if (secret !== checkedSecret) checkedSecret = checkSecret(secret);
     const sentMs = host.monotonicMs();
     let response: R;
     try {
-      response = await transmit(endpoint, secret, { method, path: path.replace(DOTS, "/%FF"), ...(headers && { headers }), body }, signal);
+      response = await transmit(
+        endpoint,
+        secret,
+        path.includes("%2E") ? { ...request, path: path.replace(DOTS, "/%FF") } : request,
+        signal,
+      );
     } catch (error) {
       throw !signal.aborted && neverSent(error) ? errUnreachable(endpoint.url, error) : withSubrequestLimit(error);
     }
@@ -110,7 +115,7 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
   };
 
   const exchange: Sender["exchange"] = async (endpoint, call, used, signal, onHeartbeat) => {
-    noteAttempt(endpoint, signal);
+    const noteEnd = noteAttempt(endpoint);
     let response: CallResponse;
     try {
       response = await send(transmitFor(call, onHeartbeat), endpoint, call, used, signal);
@@ -118,6 +123,8 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
       const mayLackConnection = isTimeout(signal.reason) && !call.waitMs && !hasCustomFetch;
       if (mayLackConnection) connectInBackground(host, endpoint, (over) => probe(endpoint, over));
       throw error;
+    } finally {
+      noteEnd?.();
     }
     const result = decodeResponse(call, endpoint.url, response, await response.text());
     // etcd reports the revision only in the body.
@@ -140,6 +147,12 @@ export function requestsOf(options: RequestOptions, tokens: TokenSource, store: 
   };
 
   return { exchange, probe, open: (...request) => send(fetchAlone, ...request) };
+}
+
+/** `fetch` would reject the header with an error that looks like a network failure. @throws QuorateError `badField` */
+function checkSecret(secret: string): string {
+  if (/[^\t\n\r -\xff]|[\n\r]\s*\S/.test(secret)) throw errBadField("token", "token has characters that a header cannot contain");
+  return secret;
 }
 
 /** Decodes a response with a 2xx status. @throws QuorateError if it does not come from the store; the errors of `call.decode` */

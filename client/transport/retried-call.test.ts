@@ -202,7 +202,7 @@ describe("a silent attempt", () => {
 
   test.each<[string, Partial<Call<string>>, Setup, number]>([
     ["a read", READ, {}, ATTEMPT_MS],
-    ["a read at an unresponsive member", READ, { unresponsiveMs: 300 }, 300],
+    ["a read at an unresponsive member", READ, { unresponsiveMs: 300 }, OVERDUE_MS + 300],
     ["a last attempt there", READ, { unresponsiveMs: 300, retry: { attempts: 1 } }, ATTEMPT_MS],
     ["a write there that must not be repeated", WRITE, { unresponsiveMs: 300 }, ATTEMPT_MS],
     ["a wait behind a load balancer", WAIT, { facts: BALANCED }, HEARTBEAT_OVERDUE_MS + ATTEMPT_MS],

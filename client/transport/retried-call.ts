@@ -9,6 +9,7 @@ import { type QuorateError, errConnectionLost, isQuorateError, isReason } from "
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isOutOfSubrequests, isTransient, isUnknown, jittered, requestsFor, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { type Scope, isTimeout, openScope } from "../../core/recipes/scope.ts";
+import { startTimer } from "../../core/recipes/timers.ts";
 import type { Call } from "../wire/wire.ts";
 import { HEARTBEAT_OVERDUE_MS } from "./early-headers.ts";
 import type { Endpoint } from "./endpoints.ts";
@@ -28,7 +29,7 @@ import {
   repeatSafety,
   shouldRetry,
 } from "./retry-policy.ts";
-import type { TokenSource } from "./token-source.ts";
+import type { CurrentToken, TokenSource } from "./token-source.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import { errTimedOut } from "./worker-limits.ts";
 
@@ -50,17 +51,24 @@ export interface Sender {
   readonly exchange: <T>(
     endpoint: Endpoint,
     call: Call<T>,
-    token: Promise<string>,
+    token: CurrentToken,
     signal: AbortSignal,
-    onHeartbeat: () => void,
+    onHeartbeat: (() => void) | undefined,
   ) => Promise<T>;
 }
 
 interface Attempt {
   readonly endpoint: Endpoint;
-  readonly token: Promise<string>;
+  readonly token: CurrentToken;
   readonly sentMs: number;
   readonly waitMs: number;
+}
+
+/** Watches the endpoint of an attempt. */
+interface Monitor {
+  readonly onHeartbeat: () => void;
+  /** Must be called when the attempt is over. */
+  readonly stop: () => void;
 }
 
 /** One call, from its first attempt to its last. */
@@ -130,26 +138,29 @@ export class RetriedCall<T> {
 
   async #attempt(attempt: Attempt, call: Call<T>): Promise<T> {
     const { endpoint, token, sentMs, waitMs } = attempt;
-    const { host, known, exchange } = this.#sender;
+    const { host, known, health, exchange } = this.#sender;
     const scope = openScope(host, [this.#signal], attemptTimeoutMs(this.#limits, sentMs) + waitMs);
-    const onHeartbeat = this.#monitorEndpoint(attempt, call, scope);
+    const monitor = health || waitMs > 0 ? this.#monitorEndpoint(attempt, call, scope) : undefined;
     try {
       if (this.#unknownOutcome) {
         if (this.#repeatSafety === "undetermined") await this.#determineRepeatSafety(endpoint, scope.signal);
         if (this.#repeatSafety !== "safe") throw this.#unknownOutcome;
       }
-      const result = await exchange(endpoint, call, token, scope.signal, onHeartbeat);
+      const result = await exchange(endpoint, call, token, scope.signal, monitor?.onHeartbeat);
+      scope.finish();
       if (waitMs === 0) known.endpoints.responded(endpoint, host.monotonicMs() - sentMs);
       known.hasAnswered = this.hasResponse = true;
       known.status.responded(sentMs);
       return result;
     } catch (error) {
+      const wasAborted = scope.signal.aborted;
+      scope.close();
       this.#throwIfCancelled(attempt, call);
       if (isPrerenderInterrupt(error)) throw error;
-      if (scope.signal.aborted) throw errTimedOut(endpoint.url);
+      if (wasAborted) throw errTimedOut(endpoint.url);
       throw isQuorateError(error) ? error : errConnectionLost(endpoint.url, error);
     } finally {
-      scope.close();
+      monitor?.stop();
     }
   }
 
@@ -160,8 +171,8 @@ export class RetriedCall<T> {
     known.hasFailover ??= false;
   }
 
-  /** Ends an attempt early if its endpoint stops responding, and another attempt can follow. @returns what to call for each heartbeat */
-  #monitorEndpoint({ endpoint, sentMs, waitMs }: Attempt, call: Call<T>, scope: Scope): () => void {
+  /** Ends an attempt early if its endpoint stops responding, and another attempt can follow. */
+  #monitorEndpoint({ endpoint, sentMs, waitMs }: Attempt, call: Call<T>, scope: Scope): Monitor {
     const { host, known, health, probe } = this.#sender;
     const { attempts, attemptMs } = this.#limits;
     const abandon = (): void => {
@@ -174,14 +185,22 @@ export class RetriedCall<T> {
     };
     // Behind a load balancer, a probe may reach another member, so only heartbeats show that this one is still there.
     const needsHeartbeats = waitMs > 0 && known.sendsHeartbeats === true && isBalanced(known);
-    const heartbeat: Heartbeat = { atMs: needsHeartbeats ? sentMs : -Infinity };
-    // All three reject when the attempt is over.
-    if (needsHeartbeats) untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS + attemptMs, scope.signal).then(onSilence, () => {});
-    if (health) health.untilUnresponsive(endpoint, call, heartbeat, scope.signal).then(abandon, () => {});
-    else if (waitMs > attemptMs) probeWhileWaiting(host, known, probe, heartbeat, scope.signal).catch(() => {});
-    return () => {
-      heartbeat.atMs = host.monotonicMs();
-      known.sendsHeartbeats = true;
+    const heartbeat: Heartbeat = { sentMs, atMs: needsHeartbeats ? sentMs : -Infinity };
+    // Most responses arrive before these checks begin.
+    let stop = startTimer(host, OVERDUE_MS, () => {
+      const { signal, close } = openScope(host, [scope.signal]);
+      stop = close;
+      // All three reject when the attempt is over.
+      if (needsHeartbeats) untilSilentFor(host, heartbeat, HEARTBEAT_OVERDUE_MS + attemptMs, signal).then(onSilence, () => {});
+      if (health) health.untilUnresponsive(endpoint, call, heartbeat, signal).then(abandon, () => {});
+      else if (waitMs > attemptMs) probeWhileWaiting(host, known, probe, heartbeat, signal).catch(() => {});
+    });
+    return {
+      onHeartbeat: () => {
+        heartbeat.atMs = host.monotonicMs();
+        known.sendsHeartbeats = true;
+      },
+      stop: () => stop(),
     };
   }
 

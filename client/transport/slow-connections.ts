@@ -13,12 +13,15 @@ const CONNECT_MS = 10_000;
 /** A probe keeps the process alive, so it ends when no attempt has been made for this long. */
 const UNUSED_MS = 1_000;
 
-/** The endpoints with a probe in progress. Each has the signal of its newest attempt, which fires when that attempt is over. */
-const newestAttempts = /* @__PURE__ */ new WeakMap<Endpoint, AbortSignal | undefined>();
+/** The endpoints with a probe in progress. Each has its newest attempt. */
+const newestAttempts = /* @__PURE__ */ new WeakMap<Endpoint, { isOver: boolean } | undefined>();
 
-/** Call it at the start of each attempt. */
-export function noteAttempt(endpoint: Endpoint, signal: AbortSignal): void {
-  if (newestAttempts.has(endpoint)) newestAttempts.set(endpoint, signal);
+/** Call it at the start of each attempt. @returns what to call at its end */
+export function noteAttempt(endpoint: Endpoint): (() => void) | undefined {
+  if (!newestAttempts.has(endpoint)) return undefined;
+  const attempt = { isOver: false };
+  newestAttempts.set(endpoint, attempt);
+  return () => void (attempt.isOver = true);
 }
 
 /** Call it when a request of the runtime's own `fetch` has timed out. */
@@ -34,7 +37,7 @@ export function connectInBackground(host: Host, endpoint: Endpoint, probe: (sign
 async function untilUnused(host: Host, endpoint: Endpoint, signal: AbortSignal): Promise<void> {
   for (;;) {
     const before = newestAttempts.get(endpoint);
-    const wasIdle = before === undefined || before.aborted;
+    const wasIdle = before === undefined || before.isOver;
     await host.sleep(UNUSED_MS, signal);
     if (wasIdle && newestAttempts.get(endpoint) === before) return;
   }

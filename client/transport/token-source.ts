@@ -2,6 +2,7 @@
 import { type QuorateError, errUnreachable, isQuorateError } from "../../core/errors.ts";
 import type { Host } from "../../core/recipes/client-port.ts";
 import { isTransient } from "../../core/recipes/retry.ts";
+import { unlessAborted } from "../../core/recipes/scope.ts";
 import { isTokenRefusal } from "../wire/calls.ts";
 import { isPrerenderInterrupt } from "./uncached.ts";
 import { acrossRequests } from "./request-context.ts";
@@ -16,18 +17,21 @@ export type Token = string | (() => string | Promise<string>);
 /** The `url` in the error for a token function that has failed. */
 export const TOKEN_SOURCE = "the source of the token";
 
+/** The token of a request, which is empty if there is none. A text that the program has given needs no waiting. */
+export type CurrentToken = string | Promise<string>;
+
 export interface TokenSource {
-  /** Resolves to an empty string if there is no token. */
-  current(): Promise<string>;
+  current(): CurrentToken;
   /**
    * Whether a new token may help after this error. If so, the next request fetches one.
    * @param used what `current` returned for the refused request
    */
-  renews(error: QuorateError, used: Promise<string> | undefined): boolean;
+  renews(error: QuorateError, used: CurrentToken | undefined): boolean;
 }
 
 /** @param timeoutMs after which a function that has not returned is called again. A Worker drops the call if the request that made it ends */
 export function tokenSource(host: Host, token: Token | undefined, timeoutMs: number): TokenSource {
+  if (token === undefined || typeof token === "string") return { current: () => token ?? "", renews: () => false };
   /** Shared by all calls; undefined: it is fetched when the next call needs it. */
   let latest: Promise<string> | undefined;
   let overdueAtMs = Infinity;
@@ -54,7 +58,12 @@ export function tokenSource(host: Host, token: Token | undefined, timeoutMs: num
   };
 }
 
-async function fetchToken(token: Token | undefined): Promise<string> {
+/** Waits for a token, which another request may be fetching. @throws the error of the token function; the signal's reason */
+export function awaitToken(token: CurrentToken, signal?: AbortSignal): Promise<string> {
+  return unlessAborted(acrossRequests(Promise.resolve(token)), signal);
+}
+
+async function fetchToken(token: Token): Promise<string> {
   try {
     // JavaScript callers may pass null for no token.
     return (typeof token === "function" ? await token() : token) ?? "";

@@ -21,7 +21,8 @@ export interface Part<T> extends Pick<QueuedCallOptions, "lane" | "signal"> {
   alone(): Promise<T>;
 }
 
-interface Waiting<T> extends Part<T> {
+interface Waiting<T> {
+  readonly part: Part<T>;
   readonly answer: (result: T | Promise<T>) => void;
 }
 
@@ -37,11 +38,13 @@ export function batched<T>(
   let waiting: Waiting<T>[] = [];
 
   const flush = (): void => {
+    const calls = waiting;
+    waiting = [];
+    if (calls.length === 1) return calls[0]!.answer(calls[0]!.part.alone());
     for (const repeatable of [true, false]) {
-      const all = waiting.filter((one) => one.repeatable === repeatable);
+      const all = calls.filter(({ part }) => part.repeatable === repeatable);
       for (let at = 0; at < all.length; at += callsMax) void sendBatch(all.slice(at, at + callsMax), repeatable);
     }
-    waiting = [];
   };
 
   /** Never rejects: the callers get the error. */
@@ -50,8 +53,8 @@ export function batched<T>(
     /** The calls that were not aborted while the batch was queued. */
     let wanted = batch;
     const onDequeue = (): void => {
-      wanted = batch.filter(({ signal }) => !signal?.aborted);
-      for (const { signal } of batch) signal?.throwIfAborted();
+      wanted = batch.filter(({ part }) => !part.signal?.aborted);
+      for (const { part } of batch) part.signal?.throwIfAborted();
     };
     const split = (): void => {
       const half = batch.length >> 1;
@@ -59,10 +62,10 @@ export function batched<T>(
       void sendBatch(batch.slice(half), repeatable);
     };
     try {
-      const messages = batch.map(({ message }) => message);
+      const messages = batch.map(({ part }) => part.message);
       if (batch.length > 1) {
         if (messages.reduce((chars, { length }) => chars + length, 0) > BATCH_CHARS_MAX) return split();
-        results = await send(messages, repeatable, { lane: batch.find(({ lane }) => lane)?.lane, onDequeue });
+        results = await send(messages, repeatable, { lane: batch.find(({ part }) => part.lane)?.part.lane, onDequeue });
       }
     } catch (error) {
       if (wanted.length < batch.length) return sendBatch(wanted, repeatable);
@@ -73,18 +76,18 @@ export function batched<T>(
       // The batch had no effect. Unless it was too large, one of its calls may be invalid, so each is sent individually.
       if (isReason(error, "requestTooLarge")) return split();
     }
-    for (const [at, { alone, answer }] of batch.entries()) {
+    for (const [at, { part, answer }] of batch.entries()) {
       const result = results[at];
       // A read is retried individually, with the usual attempts and failover. `send` has already retried the writes.
       // A request of its own also replaces a token that the store has refused.
       const needsToken = isTokenRefusal(result) && !isUnknown(result);
       const needsRetry = result === undefined || needsToken || (repeatable && isTransient(result));
-      answer(needsRetry ? alone() : isQuorateError(result) ? Promise.reject(result) : result);
+      answer(needsRetry ? part.alone() : isQuorateError(result) ? Promise.reject(result) : result);
     }
   };
 
   return (part: Part<T>): Promise<T> => {
-    if (waiting.length === 0) queueMicrotask(flush);
-    return new Promise((answer) => waiting.push({ ...part, answer }));
+    if (waiting.length === 0) void Promise.resolve().then(flush); // on Node, `queueMicrotask` costs several times as much
+    return new Promise((answer) => waiting.push({ part, answer }));
   };
 }

@@ -11,10 +11,18 @@ export type Query = Readonly<Record<string, string | number | boolean | undefine
   readonly [Name in "wait" | "ttl" | "delay" | "visibility" | "per" | "for" | "stableFor" | "drain"]?: Duration | undefined;
 };
 
+const NEEDS_NO_ESCAPE = /^[\w.-]*$/;
+
 /** Returns a path with a query. */
 export function pathWith(path: string, query: Query): string {
-  const args = Object.entries(query).filter(([, value]) => value !== undefined && value !== false);
-  return args.length > 0 ? `${path}?${new URLSearchParams(args as string[][])}` : path; // it converts numbers, too
+  let search = "";
+  for (const name in query) {
+    const value = query[name];
+    if (value === undefined || value === false) continue;
+    const text = `${value}`;
+    search += (search ? "&" : "?") + (NEEDS_NO_ESCAPE.test(text) ? `${name}=${text}` : new URLSearchParams([[name, text]]).toString());
+  }
+  return path + search;
 }
 
 /**
@@ -33,8 +41,9 @@ export function parseResponse<T>(body: string, field?: keyof T): T {
  * @param field see `parseResponse` @param message its body, as JSON; undefined fields are omitted
  */
 export function callOf<T>(method: string, path: string, field?: keyof T, message?: object, more?: Partial<Call<T>>): Call<T> {
-  const body = message && { body: JSON.stringify(message) };
-  return { method, path, repeatable: true, decode: (response) => parseResponse(response, field), ...body, ...more };
+  const call: Call<T> = { method, path, repeatable: true, decode: (response) => parseResponse(response, field) };
+  if (message) call.body = JSON.stringify(message);
+  return Object.assign(call, more);
 }
 
 /** Returns the minimum-revision header. A serializable read is also at least as new as any response that this client has seen. */

@@ -24,6 +24,7 @@ export type BytesMessage = string | { readonly base64: string };
 
 /** The lease of a key that has none. */
 const NO_LEASE = "0";
+const PRINTABLE = /^[ -~]*$/;
 
 export interface KeyValueMessage {
   readonly key: BytesMessage;
@@ -56,6 +57,7 @@ export interface EventMessage {
 }
 
 export function bytesMessage(bytes: Bytes): BytesMessage {
+  if (PRINTABLE.test(bytes)) return bytes;
   const text = utf8Decode(bytes);
   // JSON takes six bytes for a control character, which is too much for a long value that is full of them.
   return utf8Encode(text) === bytes && JSON.stringify(text).length < 2 * bytes.length + 9_999 ? text : { base64: encodeBase64(bytes) };
@@ -66,14 +68,24 @@ export function bytesOf(message: BytesMessage): Bytes {
 }
 
 /**
- * Serializes a message whose strings are byte strings. Defaults are omitted: false, and zero or negative numbers, which mean no bound.
- * Invalid numbers are left for the store to reject.
+ * Serializes a message whose strings are byte strings. Defaults are omitted: false, empty lists, and zero or negative numbers, which mean no
+ * bound. Invalid numbers are left for the store to reject. `JSON.stringify` with a replacer would take several times as long.
  */
-export function messageJson(message: object): string {
-  return JSON.stringify(message, (name, value: unknown) => {
-    if (typeof value === "string") return name === "lease" && value === NO_LEASE ? undefined : bytesMessage(value as Bytes);
-    return name !== "than" && name !== "priority" && (value as number) <= 0 ? undefined : value;
-  });
+function messageJson(message: object): string {
+  let members = "";
+  for (const name in message) {
+    const json = fieldJson(name, message[name as keyof object]);
+    if (json !== undefined) members += `${members && ","}"${name}":${json}`;
+  }
+  return `{${members}}`;
+}
+
+function fieldJson(name: string, value: unknown): string | undefined {
+  if (value === undefined) return undefined;
+  if (typeof value === "string") return name === "lease" && value === NO_LEASE ? undefined : JSON.stringify(bytesMessage(value as Bytes));
+  if (Array.isArray(value)) return value.length === 0 ? undefined : `[${value.map(messageJson).join()}]`;
+  if (typeof value === "object" && value !== null) return messageJson(value);
+  return name !== "than" && name !== "priority" && (value as number) <= 0 ? undefined : JSON.stringify(value);
 }
 
 function keysMessage({ key, end }: KeyRange): object {
@@ -97,32 +109,58 @@ function compareMessage({ target, operator: is, value: than, ...range }: Compare
   return { ...keysMessage(range), target: FIELDS[target] ?? target, is, than };
 }
 
+/** The fields of an operation that v1 names differently, and `skipCount`, a hint that it does not have. */
+const CONVERTED = /* @__PURE__ */ new Set([
+  "key",
+  "end",
+  "value",
+  "ignoreValue",
+  "ignoreLease",
+  "prevKv",
+  "sortTarget",
+  "sortOrder",
+  "skipCount",
+]);
+
 /** Converts an operation to v1 field names. Fields that do not apply are undefined, and so omitted. */
 function operationMessage(operation: Operation): object {
   if (operation.op === "txn") return { op: "txn", ...txnMessage(operation) };
-  const fields: Partial<RangeRequest & PutRequest> = operation;
-  const { key, end, value, ignoreValue, ignoreLease, prevKv, sortTarget = "key", sortOrder, ...same } = fields;
+  const {
+    key,
+    end,
+    value,
+    ignoreValue,
+    ignoreLease,
+    prevKv,
+    sortTarget = "key",
+    sortOrder,
+  }: Partial<RangeRequest & PutRequest> = operation;
   const order = sortOrder === "none" ? undefined : sortOrder;
-  return {
-    ...same,
-    skipCount: undefined, // a hint that the API does not have
-    ...(end === undefined ? { key } : keysMessage({ key: key!, end })),
+  const message: Record<string, unknown> = {};
+  for (const name in operation) if (!CONVERTED.has(name)) message[name] = operation[name as keyof Operation];
+  return Object.assign(message, end === undefined ? { key } : keysMessage({ key: key!, end }), {
     op: operation.op === "range" ? "get" : operation.op,
     value: ignoreValue ? undefined : value,
     keepLease: ignoreLease,
     prev: prevKv,
     sort: (order ?? sortTarget) !== "key" && { by: FIELDS[sortTarget] ?? sortTarget, order },
-  };
+  });
 }
 
-/** To be written by `messageJson`. */
-export function txnMessage({ compare, success, failure }: TxnRequest): object {
+function txnMessage({ compare, success, failure }: TxnRequest): object {
   return { compare: compare.map(compareMessage), success: success.map(operationMessage), failure: failure.map(operationMessage) };
+}
+
+/** Serializes a transaction. The text must not change between releases, because a retry with an idempotency key is compared with it. */
+export function txnJson(request: TxnRequest): string {
+  return messageJson(txnMessage(request));
 }
 
 /** Decodes a key with its value. */
 export function keyValueOf(kv: KeyValueMessage): KeyValue {
-  return { lease: NO_LEASE, ...kv, key: bytesOf(kv.key), value: bytesOf(kv.value ?? "") };
+  const { key, value = "", createRevision, modRevision, version, lease = NO_LEASE, contentType } = kv;
+  const decoded = { key: bytesOf(key), value: bytesOf(value), createRevision, modRevision, version, lease };
+  return contentType === undefined ? decoded : { ...decoded, contentType };
 }
 
 function previousOf(kv: KeyValueMessage | undefined): KeyValue | null {
@@ -136,13 +174,13 @@ export function txnResultOf({ succeeded, results }: TxnMessage, revision: number
 function resultOf(result: ResultMessage, revision: number): OperationResult {
   switch (result.op) {
     case "get":
-      return { ...result, op: "range", kvs: result.kvs.map(keyValueOf), revision };
+      return { op: "range", kvs: result.kvs.map(keyValueOf), count: result.count, more: result.more, revision };
     case "put":
-      return { ...result, prev: previousOf(result.prev), revision };
+      return { op: "put", prev: previousOf(result.prev), revision };
     case "append":
       return { ...result, key: bytesOf(result.key), revision };
     case "delete":
-      return { ...result, prev: (result.prev ?? []).map(keyValueOf), revision };
+      return { op: "delete", deleted: result.deleted, prev: (result.prev ?? []).map(keyValueOf), revision };
     case "txn":
       return txnResultOf(result, 0);
   }

@@ -7,12 +7,12 @@ import type { AsOf, Host, ReadOptions } from "../../core/recipes/client-port.ts"
 import type { Queueing } from "../../core/recipes/queueing.ts";
 import { isTransient, isUnknown, withUnknownOutcome } from "../../core/recipes/retry.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import type { RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
+import type { Operation, RangeResult, TxnRequest, TxnResult } from "../../core/store/command.ts";
 import { repeatIfRevisionLost } from "./monotonic-reads.ts";
-import { parseResponse, callOf, minRevisionOf, pathWith } from "./calls.ts";
+import { parseResponse, callOf, minRevisionOf } from "./calls.ts";
 import { retriedIfRecognized } from "./request-id.ts";
 import { batched } from "./batcher.ts";
-import { type TxnMessage, messageJson, txnMessage, txnResultOf } from "./v1-messages.ts";
+import { type TxnMessage, txnJson, txnResultOf } from "./v1-messages.ts";
 import { watchCall } from "./v1-watch.ts";
 import type { Call, Wire, OperationStore, TxnOptions } from "./wire.ts";
 
@@ -66,7 +66,7 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<Wire["methods"
   const together = batched<TxnResult & AsOf>(async (txns, repeatable, queueing) => {
     const results: ((TxnResult & AsOf) | QuorateError)[] = [];
     let mayBeApplied = false;
-    const decode = (body: string): void => {
+    const decodeAll = (body: string): void => {
       const parts = (JSON.parse(body) as { readonly results: readonly (Done & { readonly problem?: Problem })[] }).results;
       const latest = txns.map((_, at) => (parts[at]!.problem === undefined ? doneOf(store, parts[at]!) : errorIn(parts[at]!.problem)));
       for (const [at, result] of latest.entries()) if (results[at] === undefined || isRefusedForNow(results[at])) results[at] = result;
@@ -81,7 +81,7 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<Wire["methods"
         body: `{"txns":[${txns.join()}]}`,
         repeatable,
         batchable: true,
-        decode,
+        decode: decodeAll,
         ...queueing,
         onUnknown: () => void (mayBeApplied = !repeatable),
         ...(!repeatable && retriedIfRecognized(host)),
@@ -93,21 +93,22 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<Wire["methods"
     return mayBeApplied ? results.map(withUnknownOutcome) : results;
   });
 
+  const decode = (body: string): TxnResult & AsOf => doneOf(store, JSON.parse(body) as Done);
+
   const txn = async (request: TxnRequest, options: TxnOptions & ReadOptions & Queueing = {}): Promise<TxnResult & AsOf> => {
     const { signal, idempotencyKey, serializable, minRevision, lane } = options;
     signal?.throwIfAborted();
-    const message = messageJson(txnMessage(request));
-    const repeatable = [...request.success, ...request.failure].every(({ op }) => op === "range");
+    const message = txnJson(request);
+    const repeatable = request.success.every(isRead) && request.failure.every(isRead);
     // These cannot be batched, because the options or credentials of one call would apply to all.
     const isUnbatched = serializable || minRevision || idempotencyKey !== undefined || store.hasManyCallers;
     const alone = () => {
-      const identity = repeatable && idempotencyKey === undefined ? undefined : retriedIfRecognized(host, idempotencyKey);
-      const headers = { ...((serializable || minRevision) && minRevisionOf(store, options).headers), ...identity?.headers };
-      const own = { ...identity, headers };
-      const decode = (body: string) => doneOf(store, JSON.parse(body) as Done);
-      const path = pathWith("/v1/txn", { serializable });
+      const path = serializable ? "/v1/txn?serializable=true" : "/v1/txn";
       // A member without a leader refuses a whole batch, but serves a serializable read.
-      return store.call({ method: "POST", path, body: message, repeatable, batchable: !serializable, decode, lane, ...own }, signal);
+      const call: Call<TxnResult & AsOf> = { method: "POST", path, body: message, repeatable, batchable: !serializable, decode, lane };
+      if (!repeatable || idempotencyKey !== undefined) Object.assign(call, retriedIfRecognized(host, idempotencyKey));
+      if (serializable || minRevision) call.headers = { ...minRevisionOf(store, options).headers, ...call.headers };
+      return store.call(call, signal);
     };
     if (serializable && repeatable) return repeatIfRevisionLost(store, alone);
     return isUnbatched ? alone() : unlessAborted(together({ message, repeatable, alone, lane, signal }), signal);
@@ -121,6 +122,8 @@ function methodsOf(store: OperationStore, host: Host): ReturnType<Wire["methods"
     },
   };
 }
+
+const isRead = ({ op }: Operation): boolean => op === "range";
 
 /** Whether a call was refused without an effect, and may succeed a moment later. */
 function isRefusedForNow(result: unknown): result is QuorateError {

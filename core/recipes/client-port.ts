@@ -148,6 +148,8 @@ export interface Host {
   wallMs?(): number;
   /** Rejects with the signal's reason if the signal fires. */
   sleep(ms: number, signal?: AbortSignal): Promise<void>;
+  /** @internal A cheaper form of `sleep`. Use it through `startTimer`. */
+  readonly timer?: ((ms: number, task: () => void) => () => void) | undefined;
   /** Cryptographically secure random bytes. */
   randomBytes(count: number): Uint8Array;
   /**

@@ -3,6 +3,7 @@
  * and an overdue timer fires before either. A plain timeout would then blame a healthy store.
  */
 import type { Host } from "./client-port.ts";
+import { type TimerSource, startTimer } from "./timers.ts";
 
 /** A stall uses up at most one of these parts of a timeout. */
 const PARTS = 4;
@@ -10,19 +11,23 @@ const PARTS = 4;
 const LATE_MS = 20;
 
 /** Returns a timer for `openScope` and `within` that leaves out stalls. Without one, it takes as long as that of the host. */
-export function responseTimer(host: Pick<Host, "sleep" | "monotonicMs">): Pick<Host, "sleep"> {
+export function responseTimer(host: Pick<Host, "sleep" | "timer" | "monotonicMs">): TimerSource {
   return {
-    async sleep(ms, signal) {
+    timer(ms, task) {
       const partMs = Math.ceil(ms / PARTS);
-      let lateMs = 0;
-      for (let leftMs = ms; leftMs > 0; leftMs -= partMs) {
+      let cancel: () => void;
+      const wait = (leftMs: number): void => {
         const stepMs = Math.min(leftMs, partMs);
         const dueMs = host.monotonicMs() + stepMs;
-        await host.sleep(stepMs, signal);
-        lateMs = host.monotonicMs() - dueMs;
-      }
-      // A response may have arrived during the last part.
-      if (lateMs > LATE_MS) await host.sleep(partMs, signal);
+        cancel = startTimer(host, stepMs, () => {
+          if (leftMs > partMs) wait(leftMs - partMs);
+          // A response may have arrived during the last part.
+          else if (host.monotonicMs() - dueMs > LATE_MS) cancel = startTimer(host, partMs, task);
+          else task();
+        });
+      };
+      wait(ms);
+      return () => cancel();
     },
   };
 }

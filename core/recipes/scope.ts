@@ -1,15 +1,17 @@
 /** Cancellation scopes, which combine several abort signals and a timeout. */
 import { QuorateError, isReason } from "../errors.ts";
 import { isError } from "../is-error.ts";
-import type { Host } from "./client-port.ts";
+import { type TimerSource, startTimer } from "./timers.ts";
 import { whenAborted } from "./when-aborted.ts";
 
 export interface Scope {
   readonly signal: AbortSignal;
   /** Whether the signal fired because of the timeout. */
   readonly timedOut: () => boolean;
-  /** Ends the scope and removes its listeners. Must always be called. */
+  /** Ends the scope, removes its listeners, and fires its signal. This or `finish` must always be called. */
   close(): void;
+  /** Like `close`, without the cost of firing the signal. Only for a scope in which no work is left. */
+  finish(): void;
 }
 
 const errWaitOver = (): QuorateError => new QuorateError("deadlineExceeded", "waitOver", "timed out");
@@ -27,29 +29,35 @@ export function isTimeout(reason: unknown): boolean {
 }
 
 /** @param waitMs undefined: no time limit */
-export function openScope(host: Pick<Host, "sleep">, signals: readonly (AbortSignal | undefined)[], waitMs?: number): Scope {
+export function openScope(host: TimerSource, signals: readonly (AbortSignal | undefined)[], waitMs?: number): Scope {
   const all = new AbortController();
   const { signal: over } = all;
   let timedOut = false;
-  const unlink = signals.map((signal) => whenAborted(signal, () => all.abort(signal!.reason)));
-  const close = (): void => {
+  let cancelTimer: (() => void) | undefined;
+  const unlink: (() => void)[] = [];
+  const finish = (): void => {
+    cancelTimer?.();
     for (const one of unlink) one();
-    all.abort(NO_LONGER_NEEDED);
   };
+  const abort = (reason: unknown): void => {
+    finish();
+    all.abort(reason);
+  };
+  const close = (): void => abort(NO_LONGER_NEEDED);
   const expire = (): void => {
     timedOut = !over.aborted;
-    if (timedOut) all.abort(errWaitOver());
-    close();
+    if (timedOut) abort(errWaitOver());
   };
-  // Rejects only if the scope closes first.
-  if (waitMs !== undefined) host.sleep(waitMs, over).then(expire, () => {});
-  return { signal: over, timedOut: () => timedOut, close };
+  for (const signal of signals) if (signal) unlink.push(whenAborted(signal, () => abort(signal.reason)));
+  if (waitMs !== undefined && !over.aborted) cancelTimer = startTimer(host, waitMs, expire);
+  return { signal: over, timedOut: () => timedOut, close, finish };
 }
 
 /** Rejects as soon as the signal fires. The work continues, because other callers may share it. */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work;
   return new Promise((resolve, reject) => {
-    const unlink = whenAborted(signal, () => reject(signal!.reason as Error));
+    const unlink = whenAborted(signal, () => reject(signal.reason as Error));
     work.finally(unlink).then(resolve, reject);
   });
 }
@@ -60,7 +68,7 @@ export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal | undefin
  * @param late returns the result, or throws the error, if the work has failed because of the timeout. Default: the error of the work
  */
 export async function within<T>(
-  host: Pick<Host, "sleep">,
+  host: TimerSource,
   signals: readonly (AbortSignal | undefined)[],
   timeoutMs: number | undefined,
   work: (signal: AbortSignal) => Promise<T>,

@@ -18,6 +18,7 @@ import type { QueuedCallOptions } from "../queueing.ts";
 import { isOutOfSubrequests, isTransient, isUnknown, jittered, withRetries } from "../retry.ts";
 import { whyNotRenewed } from "./late-renewal.ts";
 import { randomLease } from "./random-lease.ts";
+import { startTimer } from "../timers.ts";
 import { abortQuietly, whenAborted } from "../when-aborted.ts";
 import { refuseOptions } from "../unknown-options.ts";
 
@@ -94,14 +95,20 @@ export class Session {
     if (!isDeferred) this.#observe();
   }
 
-  /** Starts the timers, and with them the signals. */
+  /** Starts the timer, and with it the signals. Most sessions end before their first renewal, so the loops begin only then. */
   #observe(): void {
     if (this.#isObserved) return;
     this.#isObserved = true;
     if (this.#isOver) return abortQuietly(this.#over);
     const { host } = this.#context;
-    host.background(this.#untilInvalid());
-    host.background(this.#keepAlive());
+    const leftMs = this.#validUntil - host.monotonicMs();
+    if (leftMs <= 0) return this.#expire();
+    const keptAlive = new Promise((resolve) => {
+      const startLoops = (): void => resolve(Promise.all([this.#untilInvalid(), this.#keepAlive()]));
+      const cancel = startTimer(host, Math.min(leftMs, this.#withJitter(this.#untilRenewalMs)), startLoops);
+      whenAborted(this.#over.signal, () => resolve(cancel()));
+    });
+    host.background(keptAlive);
   }
 
   /**
@@ -321,21 +328,29 @@ export class Session {
     }
   }
 
+  /** Renews the session now, and from then on. */
   async #keepAlive(): Promise<void> {
-    const ttlMs = this.ttlSeconds * 1_000;
-    const usual = renewalMs(ttlMs);
-    const retry = Math.min(ttlMs * RETRY_FRACTION, RETRY_MS_MAX);
-    // Counted from the last renewal and not from its response, so that a slow response leaves as much time for a failover.
-    const due = (): number => Math.max(retry, this.renewedAt + usual - this.#context.host.monotonicMs());
-    for (let delayMs = due(); await this.#sleep(jittered(this.#context.host, delayMs * JITTER) + delayMs * (1 - JITTER));) {
-      try {
-        await this.#renew();
-        delayMs = due();
-      } catch {
+    while (!this.#isOver) {
+      const delayMs = await this.#renew().then(
+        () => this.#untilRenewalMs,
         // Retried after any error, as long as the session is valid. If it is lost, the signal fires.
-        delayMs = retry;
-      }
+        () => this.#retryMs,
+      );
+      await this.#sleep(this.#withJitter(delayMs));
     }
+  }
+
+  get #retryMs(): number {
+    return Math.min(this.ttlSeconds * 1_000 * RETRY_FRACTION, RETRY_MS_MAX);
+  }
+
+  /** Counted from the last renewal and not from its response, so that a slow response leaves as much time for a failover. */
+  get #untilRenewalMs(): number {
+    return Math.max(this.#retryMs, this.renewedAt + renewalMs(this.ttlSeconds * 1_000) - this.#context.host.monotonicMs());
+  }
+
+  #withJitter(ms: number): number {
+    return jittered(this.#context.host, ms * JITTER) + ms * (1 - JITTER);
   }
 
   /** @returns false if the session is no longer kept alive */
