@@ -46,8 +46,9 @@ const locksByRequest = /* @__PURE__ */ new WeakMap<Context, readonly RequestLock
 
 /**
  * Creates middleware that runs the handler under a lock. The lock is renewed until the handler finishes, including a streamed body. If it
- * is lost anyway, the request fails with 500 at once, and `c.var.hold.signal` fires so that the handler can stop. The signal also fires if
- * the client of a stream disconnects, before the next request gets the lock. A request that already holds the lock passes.
+ * is lost anyway, the request fails with 500 at once, and `c.var.hold.signal` fires so that the handler can stop. In the handler's first
+ * second, only the release notices that the lock was taken away. The signal also fires if the client of a stream disconnects, before the
+ * next request gets the lock. A request that already holds the lock passes.
  * @param name the name of the lock, or a function that returns it for a request. An empty or overlong name is hashed
  */
 export function exclusive(
@@ -87,6 +88,7 @@ export function exclusive(
     let releasing: Promise<void> | undefined;
     const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), storeTimeoutMs(options)));
     try {
+      hold.deferWatch();
       trackTxns(hold);
       await unlessLost(hold, next);
       await releaseAfterBody(c, q, hold, release);
@@ -94,7 +96,7 @@ export function exclusive(
       if (hold.isReleased && c.res.status < 400) checkCommitted(hold, `the handler of ${c.req.method} ${c.req.path}`);
     } catch (error) {
       await release();
-      throw error;
+      throw hold.signal.aborted && error === hold.signal.reason ? errLost(error) : error;
     }
   });
 }
@@ -132,6 +134,8 @@ async function unlessLost(hold: Hold, work: () => Promise<void>): Promise<void> 
     session.check(); // the session may have expired while the process was suspended
   } catch (error) {
     if (!signal.aborted && !session.signal.aborted) throw error;
-    throw httpError(500, "this request lost its lock, and may have been carried out in part", { cause: error });
+    throw errLost(error);
   }
 }
+
+const errLost = (cause: unknown): Error => httpError(500, "this request lost its lock, and may have been carried out in part", { cause });

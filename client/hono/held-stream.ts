@@ -1,7 +1,7 @@
 /** A handler that returns a stream is still working, so its lock is released when the body ends. */
 import type { Context } from "hono";
 import type { Client, Hold } from "../tiny.ts";
-import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { abortQuietly, whenAborted } from "../../core/recipes/when-aborted.ts";
 import { WHOLE_BODY_MS, atMost, replaceBody } from "./call-store.ts";
 
 /** Number of chunks to read ahead, to detect a body that is already complete. */
@@ -13,10 +13,11 @@ const CHUNKS_AHEAD = 16;
  * A stream is aborted if the hold is lost, or if nothing is read of it for the TTL of the hold: Workers do not say that a client has left.
  * The handler of an aborted stream may still be running, so the signal of the hold fires before the release.
  * @param release may be called more than once, and must not reject
+ * @throws the reason of the hold's signal, if the release finds that the hold was taken away
  */
 export async function releaseAfterBody(c: Context, q: Client, hold: Hold, release: () => Promise<void>): Promise<void> {
   const reader = c.res.body?.getReader();
-  if (reader === undefined) return release();
+  if (reader === undefined) return release().then(() => hold.signal.throwIfAborted());
   let isComplete = false;
   let end = (): void => {};
   const ended = new Promise<void>((resolve) => (end = resolve));
@@ -26,7 +27,7 @@ export async function releaseAfterBody(c: Context, q: Client, hold: Hold, releas
 
   const finish = (): Promise<void> => {
     unlink();
-    unread.abort();
+    abortQuietly(unread);
     if (!isComplete) hold.session.lose("its response was aborted");
     end();
     return release();
@@ -43,7 +44,7 @@ export async function releaseAfterBody(c: Context, q: Client, hold: Hold, releas
       });
     },
     pull: async (out) => {
-      unread.abort();
+      abortQuietly(unread);
       try {
         const { done, value } = await reader.read();
         if (canceling !== undefined) return;
@@ -51,6 +52,7 @@ export async function releaseAfterBody(c: Context, q: Client, hold: Hold, releas
         if (done) {
           isComplete = true;
           await finish();
+          hold.signal.throwIfAborted();
           return out.close();
         }
         out.enqueue(value);

@@ -1,14 +1,20 @@
 /**
  * The record of one idempotency key in the store: absent, then a claim while the handler runs, then the response.
  *
- * A claim is attached to a short shared lease and renewed by writing it again, so it expires if its instance dies. The response is attached
- * to a long one. Shared leases save a grant and a revoke for each request. Every write is conditional, and so safe to repeat.
+ * A claim is renewed by writing it again, so it expires if its instance dies. See record-leases.ts for how. Every write is conditional, and
+ * so safe to repeat.
  */
 import type { Client } from "../tiny.ts";
 import { currentCaller } from "../cached/caller.ts";
+import { encodeKey } from "../keys/key-names.ts";
+import { type Lifetimes, RENEWALS_PER_TTL, RecordLeases } from "./record-leases.ts";
+import type { Bytes } from "../../core/bytes/bytes.ts";
+import { utf8Decode, utf8Encode } from "../../core/bytes/utf8.ts";
 import { isReason } from "../../core/errors.ts";
+import { createdAt, foundAt, isAt, oneKey, rangeOp, txnOf } from "../../core/recipes/requests.ts";
 import { isTransient, jittered, withRetries } from "../../core/recipes/retry.ts";
-import { type SharedLease, withSharedLease } from "../../core/recipes/session/shared-lease.ts";
+import { abortQuietly } from "../../core/recipes/when-aborted.ts";
+import type { Operation } from "../../core/store/command.ts";
 
 /** The properties in which a retry must match the first request. */
 export interface Fingerprint {
@@ -32,15 +38,9 @@ export interface Stored extends Fingerprint {
   readonly response?: StoredResponse;
 }
 
-export interface RecordLeases {
-  readonly claim: SharedLease;
-  readonly response: SharedLease;
-}
-
 const RETRY_MS = 500;
 /** About five minutes or more. Attempts are counted instead of time, so that a function that was frozen still tries when it resumes. */
 const SAVE_ATTEMPTS_MAX = 600;
-const RENEWALS_PER_TTL = 4;
 
 /** Responses that the store has not accepted yet, by caller and key. They belong to a client, because clients may use different stores. */
 const unsavedByClient = new WeakMap<Client, Map<string, Stored>>();
@@ -52,15 +52,16 @@ export class IdempotencyRecord {
   /** Its key among the unsaved responses. */
   readonly #unsavedKey: string;
   readonly #leases: RecordLeases;
+  /** How long the claim must outlast its instance. */
+  readonly #claimMs: number;
   readonly #claim: Stored;
   readonly #renewing = new AbortController();
-  /** The lease that the claim was last written with. */
-  #claimLease: string | undefined;
 
-  constructor(q: Client, key: string, leases: RecordLeases, fingerprint: Fingerprint) {
+  constructor(q: Client, key: string, lifetimes: Lifetimes, fingerprint: Fingerprint) {
     this.#q = q;
     this.#key = key;
-    this.#leases = leases;
+    this.#leases = new RecordLeases(q, encodeKey(key), lifetimes);
+    this.#claimMs = lifetimes.claim.keepMs;
     this.#claim = { by: [...q.host.randomBytes(12)].join("."), ...fingerprint };
     // An unknown caller may be another with each request, so it finds nothing.
     this.#unsavedKey = JSON.stringify([currentCaller(q.store) ?? this.#claim.by, key]);
@@ -89,7 +90,7 @@ export class IdempotencyRecord {
   async keepAlive(): Promise<void> {
     const { host, store } = this.#q;
     const { signal } = this.#renewing;
-    const intervalMs = this.#leases.claim.keepMs / RENEWALS_PER_TTL;
+    const intervalMs = this.#claimMs / RENEWALS_PER_TTL;
     for (let delayMs = intervalMs; !signal.aborted;) {
       try {
         await host.sleep(delayMs, signal);
@@ -98,7 +99,8 @@ export class IdempotencyRecord {
       } catch (error) {
         delayMs = isTransient(error) ? jittered(host, RETRY_MS) : intervalMs;
         // A full store refuses writes, but renews leases.
-        if (isReason(error, "noSpace") && this.#claimLease) await store.keepAlive(this.#claimLease, { signal }).catch(() => {});
+        const { claimLease } = this.#leases;
+        if (isReason(error, "noSpace") && claimLease) await store.keepAlive(claimLease, { signal }).catch(() => {});
       }
     }
   }
@@ -125,12 +127,12 @@ export class IdempotencyRecord {
     this.abandon();
     const q = this.#q;
     const remove = () => q.txn().ifValue(this.#key, JSON.stringify(this.#claim)).delete(this.#key).commit();
-    await withRetries(q, remove, { until: q.host.monotonicMs() + this.#leases.claim.keepMs }).catch(() => {});
+    await withRetries(q, remove, { until: q.host.monotonicMs() + this.#claimMs }).catch(() => {});
   }
 
   /** Stops renewing the claim, which then expires. */
   abandon(): void {
-    this.#renewing.abort();
+    abortQuietly(this.#renewing);
   }
 
   async #saveOnce(response: StoredResponse): Promise<void> {
@@ -149,18 +151,19 @@ export class IdempotencyRecord {
   }
 
   /** @returns the record afterwards; undefined if there is none */
-  #putIf(state: "absent" | "claimed", value: Stored, signal?: AbortSignal): Promise<Stored | undefined> {
-    const q = this.#q;
-    const key = this.#key;
-    const isClaim = value.response === undefined;
-    const put = async (lease: string): Promise<Stored | undefined> => {
-      const txn = state === "absent" ? q.txn().ifAbsent(key) : q.txn().ifValue(key, JSON.stringify(this.#claim));
-      txn.put(key, JSON.stringify(value), { lease }).else((branch) => branch.get(key));
-      const [step] = (await txn.commit({ signal })).steps;
-      if (isClaim) this.#claimLease = lease;
-      if (step?.did !== "get") return value;
-      return step.found[0] && (JSON.parse(step.found[0].text) as Stored);
-    };
-    return withSharedLease(q, isClaim ? this.#leases.claim : this.#leases.response, put, { signal });
+  async #putIf(state: "absent" | "claimed", value: Stored, signal?: AbortSignal): Promise<Stored | undefined> {
+    const key = encodeKey(this.#key);
+    const condition = state === "absent" ? createdAt(key, 0) : isAt("value", oneKey(key), encode(this.#claim));
+    const commit = (writes: readonly Operation[]) => this.#q.store.txn(txnOf([condition], writes, [rangeOp(oneKey(key))]), { signal });
+    const leases = this.#leases;
+    const result = await (value.response ? leases.putResponse(encode(value), commit) : leases.putClaim(encode(value), commit, signal));
+    if (result.succeeded) return value;
+    const [found] = foundAt(result, 0);
+    const stored = found && (JSON.parse(utf8Decode(found.value)) as Stored);
+    // A retry has found the claim of an attempt whose response was lost.
+    if (stored && this.isOwn(stored)) leases.claimLease = found.lease;
+    return stored;
   }
 }
+
+const encode = (value: Stored): Bytes => utf8Encode(JSON.stringify(value));

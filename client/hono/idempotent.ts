@@ -13,7 +13,6 @@ import { errBadField } from "../../core/errors.ts";
 import { cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds, timeoutOption } from "../../core/recipes/durations.ts";
 import { mayHaveSucceeded } from "../../core/recipes/retry.ts";
-import { ONE_DAY_LEASE, sharedLeaseFor } from "../../core/recipes/session/shared-lease.ts";
 import { withPrefixGrant } from "../operations/prefix-grant.ts";
 import { digest } from "../digest.ts";
 import { type Fingerprint, IdempotencyRecord, type Stored, type StoredResponse } from "./idempotency-record.ts";
@@ -29,6 +28,7 @@ import {
   httpError,
   keepingHeaders,
 } from "./call-store.ts";
+import { lifetimesOf } from "./record-leases.ts";
 import { recordResponse } from "./recorded-response.ts";
 import { refuseUnknown } from "../../core/recipes/unknown-options.ts";
 
@@ -108,10 +108,7 @@ export function idempotent(client: ClientSource, options: IdempotentOptions): Mi
   if (typeof options?.owner !== "function") throw errBadField("owner", OWNER_MISSING);
   checkReachOptions(options);
   const { retention = "1d", ttl = "30s", required = false, owner, shouldStore = isFinal, prefix = "idempotent/" } = options;
-  const retentionMs = milliseconds(retention, "retention");
-  // `sharedLeaseFor` would keep the responses of a day for up to three.
-  const responseLease = retentionMs === ONE_DAY_LEASE.keepMs ? ONE_DAY_LEASE : sharedLeaseFor(retentionMs);
-  const leases = { claim: sharedLeaseFor(milliseconds(ttl, "ttl")), response: responseLease };
+  const lifetimes = lifetimesOf(prefix, milliseconds(ttl, "ttl"), milliseconds(retention, "retention"));
   return keepingHeaders(async (c, next) => {
     if (SAFE_METHOD.test(c.req.method)) return next();
     const idempotencyKey = c.req.header("idempotency-key");
@@ -127,7 +124,7 @@ export function idempotent(client: ClientSource, options: IdempotentOptions): Mi
     const q = await clientFor(client, c);
     const { pathname, search } = new URL(c.req.url);
     const fingerprint = { request: await digest([c.req.method, pathname + search], await bodyOf(c)), host: siteOf(c) };
-    const record = new IdempotencyRecord(q, key, leases, fingerprint);
+    const record = new IdempotencyRecord(q, key, lifetimes, fingerprint);
     const claim = (signal: AbortSignal): Promise<Stored> =>
       record.claim(signal).catch(async (error: unknown) => {
         await cleanUp(q, record.release()); // the claim may have been written anyway, and would block the user's retry

@@ -4,7 +4,7 @@ import type { Client } from "../tiny.ts";
 import { encodeBase64 } from "../../core/bytes/base64.ts";
 import { type Bytes, fromUint8Array } from "../../core/bytes/bytes.ts";
 import { unlessAborted } from "../../core/recipes/scope.ts";
-import { whenAborted } from "../../core/recipes/when-aborted.ts";
+import { abortQuietly, whenAborted } from "../../core/recipes/when-aborted.ts";
 import { WHOLE_BODY_MS, atMost, replaceBody } from "./call-store.ts";
 
 /** Fits into one request to the store after base64 encoding. */
@@ -47,7 +47,7 @@ async function copyBody({ host }: Client, response: Response, left: AbortSignal)
   const reader = response.clone().body?.getReader();
   if (reader === undefined) return "";
   const over = new AbortController();
-  const giveUp = (): void => over.abort();
+  const giveUp = (): void => abortQuietly(over);
   const unlink = whenAborted(left, () => void host.sleep(WITHOUT_CLIENT_MS, over.signal).then(giveUp, () => {}));
   try {
     for (let text = ""; text.length <= BODY_BYTES_MAX;) {

@@ -28,9 +28,12 @@ import { createdAt, deleteOp, foundAt, oneKey, rangeOp, readOf, txnOf } from "..
 import { openScope } from "../scope.ts";
 import { Session, finished, revokeLater } from "./session.ts";
 import { untilOneGone } from "../until-event.ts";
-import { whenAborted } from "../when-aborted.ts";
+import { abortQuietly, whenAborted } from "../when-aborted.ts";
 import { ignoreForeignKeys, mayRevoke } from "./revocation.ts";
 import { refuseOptions } from "../unknown-options.ts";
+
+/** See `Hold.deferWatch`. Most handlers end sooner, and a watch is a request of its own. */
+const WATCH_AFTER_MS = 1_000;
 
 /** A session's key, which is granted or still waiting. */
 export interface WaitQueueEntry {
@@ -100,6 +103,8 @@ export class Hold {
   readonly #lost = new AbortController();
   /** Fires when the key is no longer watched. Created on the first use of `signal`. */
   #watching: AbortController | undefined;
+  /** The watch does not begin earlier, on the host's monotonic clock. */
+  #watchFromMs = -Infinity;
   #entered = 1;
   /** Pending while `releaseWith` runs. Until then, a deleted key does not show that the hold was lost. Never rejects. */
   #committing: Promise<unknown> | undefined;
@@ -138,7 +143,8 @@ export class Hold {
 
   /**
    * Fires when the hold is lost. Its reason is a `sessionLost` error: the session is lost, or the key was deleted, for example because the
-   * lock was taken away. From the first use on, the client watches the key, so that it notices this at once.
+   * lock was taken away. From the first use on, the client watches the key, so that it notices this at once. Under `withLock` and
+   * `exclusive`, that begins a second after the grant.
    */
   get signal(): AbortSignal {
     if (this.#entered > 0 && this.#watching === undefined) this.#watch();
@@ -254,9 +260,14 @@ export class Hold {
     this.#unclaim();
   }
 
+  /** @internal For a holder that checks `signal` after `release`, which also finds out whether the key was deleted. */
+  deferWatch(): void {
+    this.#watchFromMs = this.context.host.monotonicMs() + WATCH_AFTER_MS;
+  }
+
   /** @internal Stops watching the key before it is deleted on purpose. The next use of `signal` restarts the watch. */
   protected unwatch(): void {
-    this.#watching?.abort();
+    if (this.#watching) abortQuietly(this.#watching);
     this.#watching = undefined;
   }
 
@@ -272,6 +283,8 @@ export class Hold {
   async #untilDeleted(end: AbortSignal): Promise<void> {
     const { host, store } = this.context;
     const { signal, close } = openScope(host, [end, this.session.over]);
+    const delayMs = this.#watchFromMs - host.monotonicMs();
+    if (delayMs > 0) await host.sleep(delayMs, signal).catch(() => {}); // the signal has fired
     let revision = this.#entry.created;
     // While the watch fails, the session still reports a lost hold in time.
     await keepTrying(host, { signal, what: `the watch of ${this.key}` }, async (onSuccess) => {
@@ -310,6 +323,7 @@ export class Hold {
  * @throws QuorateError `sessionLost` if the hold was lost in the meantime, whatever `work` did; otherwise what `work` throws
  */
 export async function whileHeld<T>(hold: Hold, work: (hold: Hold) => Promise<T>): Promise<T> {
+  hold.deferWatch();
   try {
     hold.session.check();
     const result = await work(hold);

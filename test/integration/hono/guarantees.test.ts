@@ -3,7 +3,7 @@ import { type Handler, Hono, type MiddlewareHandler } from "hono";
 import { stream } from "hono/streaming";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Client, Config, type Hold, acquireLock, connect, text } from "../../../client/tiny.ts";
-import { errBadField, errNoSpace } from "../../../core/errors.ts";
+import { QuorateError, errBadField, errNoSpace } from "../../../core/errors.ts";
 import { startTestStore } from "../../support/recipes/deployed-test-store.ts";
 import type { TestClient, TestStore } from "../../../testing/test-store.ts";
 import { digest } from "../../../client/digest.ts";
@@ -185,6 +185,17 @@ describe("idempotent", () => {
     await store.advance(2_000);
     txn.mockRejectedValue(errNoSpace());
     expect([(await pay(app)).status, runs]).toEqual([201, 1]);
+  });
+
+  test("works while the store refuses keys with a TTL", async () => {
+    const { txn } = client.q.store;
+    const refusal = new QuorateError("resourceExhausted", "tooManyLeases", "too many leases");
+    vi.spyOn(client.q.store, "txn").mockImplementation((request, options) =>
+      JSON.stringify(request).includes('"ttl"') ? Promise.reject(refusal) : txn(request, options),
+    );
+    await pay(appWith());
+    await store.advance(600_000);
+    expect([(await pay(otherInstance())).status, runs]).toEqual([201, 1]);
   });
 
   test("records that the work was done if the store refuses the response", async () => {

@@ -60,12 +60,38 @@ describe("idempotent", () => {
 
   test("takes one request to claim, one to save, and one for a retry", async () => {
     const app = appWith();
-    await store.run(pay(app, "first")); // also grants the lease that all share
-    const before = client.network.requests.length;
     await store.run(pay(app, "a"));
-    expect(client.network.requests.length - before).toBe(2);
+    expect(client.network.requests).toHaveLength(2);
     await store.run(pay(app, "a"));
-    expect(client.network.requests.length - before).toBe(3);
+    expect(client.network.requests).toHaveLength(3);
+  });
+
+  test("keeps responses for their retention with few leases, although each request has a new client", async () => {
+    const app = new Hono().post(
+      "/pay",
+      idempotent(() => store.client().q, { owner, retention: "64s" }),
+      (c) => c.text("paid"),
+    );
+    const isReplayed = async (key: string): Promise<boolean> => (await store.run(pay(app, key))).headers.has("idempotent-replayed");
+    for (let n = 0; n < 40; n++) {
+      await isReplayed(`${n}`);
+      if (n >= 16) expect(await isReplayed(`${n - 16}`)).toBe(true);
+      await store.advance(4_000);
+    }
+    expect(store.leases().length).toBeLessThanOrEqual(6);
+    await store.advance(150_000);
+    expect([store.keys("idempotent/"), store.leases()]).toEqual([{}, []]);
+  });
+
+  test.each([
+    ["has been revoked", () => client.q.txn().deleteAll("idempotent/lease-").commit()],
+    ["ends soon", () => client.q.host.sleep(110_000)],
+  ])("saves a response for its retention although the lease that its claim has found %s", async (_, work) => {
+    await store.run(pay(appWith({ retention: "64s" }), "first"));
+    const app = appWith({ retention: "64s" }, async () => void (await work()));
+    await store.run(pay(app, "a"));
+    await store.advance(64_000);
+    expect((await store.run(pay(app, "a"))).headers.has("idempotent-replayed")).toBe(true);
   });
 
   test("runs a request once, whichever response of the store is lost", async () => {
@@ -295,7 +321,7 @@ describe("exclusive", () => {
     expect(signal!.aborted).toBe(true);
   });
 
-  test("notices at once that its lock was taken away, and accepts any text as a name", async () => {
+  test("notices after a second that its lock was taken away, and accepts any text as a name", async () => {
     const app = new Hono().get(
       "/:id",
       exclusive(client.q, (c) => c.req.param("id") ?? ""),
@@ -305,8 +331,13 @@ describe("exclusive", () => {
     await store.advance(100);
     const [key] = Object.keys(store.keys());
     await store.run(store.client().q.kv.delete(key!));
-    await store.advance(100);
-    expect((await store.run(reply)).status).toBe(500);
+    expect([(await store.run(reply)).status, store.time.now]).toEqual([500, expect.closeTo(1_000, -2)]);
+  });
+
+  test.each([null, "done"])("fails a short request with the body %j if the release finds that its lock was taken away", async (body) => {
+    const app = new Hono().get("/", exclusive(client.q, "one"), async () => (await client.q.breakLock("one"), new Response(body)));
+    expect((await store.run((async () => app.request("/"))())).status).toBe(500);
+    expect(client.network.requests.filter(({ path }) => path.includes("/watch"))).toEqual([]);
   });
 
   test("follows onError during an outage", async () => {

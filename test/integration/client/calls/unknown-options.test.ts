@@ -119,7 +119,7 @@ const defineJobs = () => sdk.defineJobs({ a: sdk.job({}, String) }, { client: q,
 
 const COMPUTING = "assign etcdWire idbCache instanceUrl isQuorateError isUnavailable isUnknown json outcomeOf readToken shardOf";
 const TXN = "ifRevision ifAbsent ifPresent ifValue ifHeld acknowledge else request discard trackUnder commitWith";
-const HOLD = "guard releaseWith handOver unwatch";
+const HOLD = "guard releaseWith handOver deferWatch unwatch";
 
 /** Each object with methods, and the methods to skip: those that are internal, send nothing and have no options, or are tested below. */
 const OBJECTS: [name: string, create: () => object | Promise<object>, skipped?: string][] = [

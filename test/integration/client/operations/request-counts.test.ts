@@ -30,6 +30,20 @@ test("a lock is acquired, refused and released with one request each", async () 
   expect(store.leases()).toEqual([]);
 });
 
+test("withLock watches its lock only if the function lasts, and fails after a forced release either way", async () => {
+  const { q, network } = store.client();
+  const brokenDuring = (ms: number): Promise<void> =>
+    q.withLock("a", async ({ signal }) => {
+      await store.client().q.breakLock("a");
+      await q.host.sleep(ms, signal);
+    });
+  const watches = (): number => network.requests.filter(({ path }) => path.startsWith("/v1/watch")).length;
+  await expect(store.run(brokenDuring(900))).rejects.toMatchObject({ reason: "sessionLost" });
+  expect(watches()).toBe(0);
+  await expect(store.run(brokenDuring(60_000))).rejects.toMatchObject({ reason: "sessionLost" });
+  expect([watches(), store.time.now < 2_000]).toEqual([1, true]);
+});
+
 test("every operation takes one request, except that a wait at a closed barrier first identifies the closing", async () => {
   const counted = await countRequests();
   expect(counted.length).toBeGreaterThan(35);
