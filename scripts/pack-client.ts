@@ -1,11 +1,9 @@
 /**
  * Builds the package `quorate-client`: the client and what it needs of the core, without dependencies. Run by `npm pack`.
  *
- * The code is built twice, and never minified, so that stack traces are readable:
- * - `dist` has a file for each source module, so that every bundler can drop the modules that a program does not use. Bundlers select it
- *   with the export condition `module`, even if they build for Node.
- * - `dist/node` has a few large files, because loading many small ones takes a runtime several times as long. The entries share these
- *   files, so each class exists once.
+ * `dist` has a few large files, because loading many small ones takes a runtime several times as long. The entries share these files, so each
+ * class exists once. The code is not minified, so that stack traces are readable. A bundler drops what a program does not use only if creating
+ * it has no side effects, so calls at the top of a module need `@__PURE__`.
  */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, rmSync } from "node:fs";
@@ -38,32 +36,40 @@ const compatibleTypes: Plugin = {
   renderChunk: (code) => DISPOSABLE + withStructuralClasses(code),
 };
 
-async function build(input: InputOptions, output: OutputOptions): Promise<void> {
+/** webpack keeps every class that has a superclass or a computed key, such as `[Symbol.asyncDispose]`, and all that the class uses. */
+const removableClasses: Plugin = {
+  name: "removable-classes",
+  renderChunk(code) {
+    const declarations = this.parse(code).body.flatMap((one) => (one.type === "VariableDeclaration" ? one.declarations : []));
+    // From the end, so that the positions stay valid.
+    return declarations.reduceRight((text, { id, init }) => {
+      if (init?.type !== "ClassExpression") return text;
+      if (!init.superClass && !init.body.body.some((member) => "computed" in member && member.computed)) return text;
+      // Inside a function, an anonymous class would not get the name of its variable.
+      const named = code.slice(init.start, init.end).replace(/^class/, init.id ? "class" : `class ${code.slice(id.start, id.end)}`);
+      return `${text.slice(0, init.start)}/* @__PURE__ */ (() => ${named})()${text.slice(init.end)}`;
+    }, code);
+  },
+};
+
+async function build(input: InputOptions, output: OutputOptions = {}): Promise<void> {
   const result = await rolldown({ ...input, cwd: ROOT, external: [/^hono($|\/)/] });
-  await result.write({ dir: join(FOLDER, "dist"), format: "es", preserveModules: true, ...output });
+  await result.write({ dir: join(FOLDER, "dist"), format: "es", minifyInternalExports: false, ...output });
   await result.close();
 }
 
 rmSync(join(FOLDER, "dist"), { recursive: true, force: true });
 copyFileSync(join(ROOT, "LICENSE"), join(FOLDER, "LICENSE"));
 
-const sources: InputOptions = { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false } };
 await build(
-  sources,
-  // Tools treat a folder named node_modules specially.
-  { preserveModulesRoot: ROOT, entryFileNames: ({ name }) => `${name.replace(/^.*node_modules\//, "vendor/")}.js` },
+  { input: inputs(ROOT, ".ts"), platform: "neutral", treeshake: { moduleSideEffects: false }, plugins: [removableClasses] },
+  { comments: { jsdoc: false } },
 );
-await build(sources, {
-  dir: join(FOLDER, "dist", "node"),
-  preserveModules: false,
-  comments: { jsdoc: false },
-  minifyInternalExports: false,
-});
 
 // Declarations come from the compiler's output.
 const DECLARATIONS = join(ROOT, ".tsbuild");
 execFileSync(process.execPath, [join(ROOT, "node_modules", "typescript", "bin", "tsc"), "-b", FOLDER], { stdio: "inherit" });
-await build(
-  { input: inputs(DECLARATIONS, ".d.ts"), plugins: [dts({ dtsOnly: true, generator: "oxc", tsconfig: false }), compatibleTypes] },
-  { preserveModulesRoot: DECLARATIONS },
-);
+await build({
+  input: inputs(DECLARATIONS, ".d.ts"),
+  plugins: [dts({ dtsOnly: true, generator: "oxc", tsconfig: false }), compatibleTypes],
+});

@@ -33,7 +33,7 @@ const isNames = (value: unknown): boolean => Array.isArray(value) && value.every
 const isList = (value: unknown): value is unknown[] => Array.isArray(value) && value.length > 0;
 const isType = (value: unknown): boolean => TYPES.includes(value as string);
 
-const KEYWORDS: readonly (readonly [keywords: RegExp, isValid: (value: unknown) => boolean, expected: string])[] = [
+const KEYWORDS: readonly (readonly [keywords: RegExp, isValid: (value: unknown) => boolean, expected: string])[] = /* @__PURE__ */ (() => [
   [/^type$/, (value) => (isList(value) ? value.every(isType) : isType(value)), `one of ${TYPES.join(", ")}, or a list of them`],
   [/^(minimum|maximum|exclusive(Minimum|Maximum))$/, (value) => typeof value === "number", "a number"],
   [/^multipleOf$/, (value) => typeof value === "number" && value > 0, "a number above 0"],
@@ -52,7 +52,7 @@ const KEYWORDS: readonly (readonly [keywords: RegExp, isValid: (value: unknown) 
   [/^\$schema$/, (value) => /^https?:\/\/json-schema\.org\//.test(String(value)), '"https://json-schema.org/draft/2020-12/schema"'],
   [/^\$(dynamic|recursive)Ref$/, () => false, "removed, because it is not supported: use $ref"],
   [/^pattern$/, (value) => expectedOfPattern(value) === undefined, PATTERN],
-];
+])();
 
 /** What a keyword must be instead of this value; undefined if the value is valid. Its subschemas are not checked. */
 export function expectedOf(keyword: string, value: unknown): string | undefined {

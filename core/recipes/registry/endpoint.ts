@@ -18,8 +18,7 @@ export interface Uncallable {
 
 export type HostKind = "ipv4" | "ipv6" | "name";
 
-const LABEL = "\\w(?:[\\w-]{0,61}\\w)?";
-const HOST_NAME = new RegExp(`^(?=.{1,253}\\.?$)${LABEL}(?:\\.${LABEL})*\\.?$`);
+const HOST_NAME = /^(?=.{1,253}\.?$)\w(?:[\w-]{0,61}\w)?(?:\.\w(?:[\w-]{0,61}\w)?)*\.?$/;
 /** Without leading zeros, which some programs refuse and others read as octal. */
 const IPV4 = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(?:\.(?!$)|$)){4}$/;
 /** A URL with such a last label has an IP address as its host, or is invalid. */

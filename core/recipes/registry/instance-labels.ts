@@ -10,10 +10,10 @@ export type Labels = Readonly<Pick<ServiceInfo, Label>>;
 const TITLES: Readonly<Record<Label, string>> = { zone: "Zone", version: "Version" };
 
 /** The names of all labels. */
-export const LABELS = Object.keys(TITLES) as readonly Label[];
+export const LABELS = /* @__PURE__ */ Object.keys(TITLES) as readonly Label[];
 
 /** The headings of their columns, in the order of `LABELS`. */
-export const LABEL_TITLES: readonly string[] = Object.values(TITLES);
+export const LABEL_TITLES: readonly string[] = /* @__PURE__ */ Object.values(TITLES);
 
 /** Makes an object with a value for each label. */
 export function mapLabels<T>(valueFor: (label: Label) => T): Record<Label, T> {

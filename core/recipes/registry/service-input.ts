@@ -12,7 +12,7 @@ export interface SentService extends Omit<ServiceInfo, "address"> {
   readonly url?: string | undefined;
 }
 
-const FIELDS: Readonly<Record<keyof SentService, true>> = {
+const FIELDS: Readonly<Record<keyof SentService, true>> = /* @__PURE__ */ (() => ({
   address: true,
   port: true,
   scheme: true,
@@ -23,7 +23,7 @@ const FIELDS: Readonly<Record<keyof SentService, true>> = {
   meta: true,
   check: true,
   ...mapLabels(() => true as const),
-};
+}))();
 
 /** Returns an instance as it is stored. @throws QuorateError `badField` */
 export function checkService(sent: SentService): Value {

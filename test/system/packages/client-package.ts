@@ -1,6 +1,6 @@
 /** The package `quorate-client` as a new user gets it: installed in an empty folder, and run on every platform that it is for. */
 import { execFileSync } from "node:child_process";
-import { copyFileSync, existsSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, readFileSync, readdirSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
@@ -22,7 +22,7 @@ const SOURCE = join(PROJECT_ROOT, "client");
 
 /** For each entry, the bytes of a program that has only `connect`, minified and compressed, and text that it must not contain. */
 const BUNDLES = [
-  { name: "quorate-client/tiny", bytesMax: 29_500, unused: /\/quorate\/|locks|queues/ },
+  { name: "quorate-client/tiny", bytesMax: 30_600, unused: /\/quorate\/|locks|queues/ },
   {
     name: "quorate-client",
     bytesMax: 112_000,
@@ -59,9 +59,14 @@ describe("the package quorate-client", () => {
   });
 
   test("has the whole documentation of its source", () => {
-    expect(readFileSync(join(installed, "dist", "client", "keys", "values.d.ts"), "utf8")).toContain(
-      "A read returns the output of the schema.",
-    );
+    const declarations = packed.files.filter(({ path }) => path.endsWith(".d.ts"));
+    const text = declarations.map(({ path }) => readFileSync(join(installed, path), "utf8")).join("");
+    expect(text).toContain("A read returns the output of the schema.");
+  });
+
+  test("takes at most 1.2 MB on a disk with blocks of 4 KiB", () => {
+    const blocks = packed.files.reduce((sum, { path }) => sum + Math.ceil(statSync(join(installed, path)).size / 4_096), 0);
+    expect(blocks * 4_096).toBeLessThanOrEqual(1_200_000);
   });
 
   test("throws errors with a stack trace", () => {
@@ -117,7 +122,7 @@ describe("the package quorate-client", () => {
     type Entries = Readonly<Record<string, string | Readonly<Record<string, string>>>>;
     const { exports } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8")) as { exports: Entries };
     const entries = Object.values(exports).flatMap((entry) =>
-      typeof entry === "string" ? [entry] : ["types", "module", "node", "default"].map((condition) => entry[condition]),
+      typeof entry === "string" ? [entry] : ["types", "default"].map((condition) => entry[condition]),
     );
     const paths = packed.files.map(({ path }) => `./${path}`);
     for (const path of ["./LICENSE", "./README.md", ...entries]) expect(paths).toContain(path);
