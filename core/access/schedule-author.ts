@@ -87,14 +87,14 @@ function checkUnsigned(key: string, caller: Caller, auth: AuthView): void {
   if (hasAuthor(key) && (caller.tokenId !== undefined || !mayNameAuthor(key, caller, auth))) throw errPermissionDenied();
 }
 
-function checkConditions(body: CommandBody, { user = "", scope }: Caller, auth: AuthView): void {
+function checkConditions(body: CommandBody, { user, scope }: Caller, auth: AuthView): void {
   touchCommand(
     body,
     () => [],
     (_, { key }, by) => {
       if (by === undefined || !("value" in by) || !isConditionKey(by.op === "append" ? appendedKey(by) : key)) return;
       const watched = watchedBy(gateIn(by.value));
-      if (watched !== undefined && !(auth.permits(user, "read", watched) && scope?.permits("read", watched) !== false))
+      if (watched !== undefined && !(auth.permits(user ?? "", "read", watched) && scope?.permits("read", watched) !== false))
         throw errPermissionDenied();
     },
   );

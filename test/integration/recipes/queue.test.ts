@@ -362,9 +362,9 @@ describe("a condition", () => {
 
   test("of an unknown kind stays closed and unchanged", async () => {
     await lab.txn(txnOf([], [putOp(ascii("/quorate/queues/q/condition"), ascii('{"kind":"later","size":1,"mode":"latch"}'))]));
+    const before = lab.keys("/quorate/queues/q/condition");
     await put("a");
-    const before = lab.keys("/quorate/queues/q/");
-    expect([await bodies(), lab.keys("/quorate/queues/q/")]).toEqual([[], before]);
+    expect([await bodies(), lab.keys("/quorate/queues/q/condition")]).toEqual([[], before]);
   });
 
   test("of members opens when a group has enough of them", async () => {

@@ -115,6 +115,8 @@ const VOLATILE = new Set([
   "checked",
   "time",
   "unusable",
+  "waits",
+  "failedAtMs",
   "resetMs",
   "retryAfterMs",
 ]);
@@ -244,6 +246,7 @@ export async function writeContent(send: Send, name: string, writer: Writer): Pr
   if (writer.isAfter("324e1c36")) await writeClockCorrection(send, name);
   if (writer.isAfter("324e1c36")) await writeSubjects(send, name);
   if (writer.isAfter("324e1c36")) await writePublications(send, name);
+  if (writer.isAfter("324e1c36")) await writeAwaited(send, name);
   await writeSchedules(send, name, writer);
   const job = await writeJobs(send, name, writer);
   const derived = writer.isAfter("e37e182e") && { derived: await writeDerivedTokens(send, name, writer) };
@@ -286,6 +289,18 @@ async function writeRecipes(send: Send, name: string, { receiver }: Writer): Pro
   await send("PUT", `/v1/queues/${name}-gated`, { maxLength: 10, maxDeliveries: 3, fair: "weighted" });
   await send("PUT", `/v1/queues/${name}-gated/condition`, { kind: "size", size: 2 });
   await send("POST", `/v1/queues/${name}-gated?priority=1`, "held back");
+}
+
+/** Writes a condition that waits for a key, one that waits for a delayed message, and an event whose key has an ordinal. */
+async function writeAwaited(send: Send, name: string): Promise<void> {
+  await send("PUT", `/v1/queues/${name}-keyed/condition`, { kind: "key", key: `${name}/built` });
+  await send("PUT", `/v1/queues/${name}-named/condition`, { kind: "has", item: "go" });
+  await send("POST", `/v1/queues/${name}-named?item=go&delay=24h`, "named");
+  const success = [
+    { op: "enqueue", queue: `${name}-keyed`, value: "held back" },
+    { op: "publish", topic: `${name}-txn`, value: "event" },
+  ];
+  await send("POST", "/v1/txn", { success });
 }
 
 /** Writes the cursor of a topic with a checkpoint, as the client does. */
@@ -511,6 +526,7 @@ export async function recordReads(
       paths.push(...["limit=3&per=30d", "limit=1&per=29d&burst=9"].map((rule) => `limits/${name}-plan/tenant?${rule}`));
     if (isAfter("324e1c36")) paths.push(`config/${name}-published/.history`);
     if (isAfter("324e1c36")) paths.push(`schedules/${name}-rewound`, "kv//quorate/clock");
+    if (isAfter("324e1c36")) paths.push(`queues/${name}-keyed`, `queues/${name}-named`, `topics/${name}-txn?after=0`);
     requests.push(...paths.map((path) => ["GET", `/v1/${path}`] as const));
   }
   const reads = await Promise.all(requests.map(async (request) => ({ request, response: omitVolatile(await send(...request)) })));
