@@ -1,6 +1,5 @@
 /** Live list of changes to keys under a prefix, newest first. */
 import { useEffect, useState } from "preact/hooks";
-import type { Bytes } from "../../../core/bytes/bytes.ts";
 import type { WatchBatch } from "../../../core/recipes/client-port.ts";
 import { partOf, keyAt, keySegment, shown } from "../../key-value.ts";
 import { Link } from "../../router.tsx";
