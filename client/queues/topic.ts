@@ -93,6 +93,7 @@ export class Topic<T, In = T> implements TxnTopic<In> {
 
   /** Returns the operation that publishes an event. Call `txn.publish` instead. @throws QuorateError `unsupported` with etcd */
   async publishOperation(value: In): Promise<Operation> {
+    refuseOptions("txn.publish", arguments[1]);
     if (operationStore(this.#context) === undefined) throw errUnsupported("publish in a transaction needs the v1 API of Quorate");
     const operation = { op: "publish", topic: utf8Encode(this.#name), value: await this.#codec.encode(value) };
     return operation as unknown as Operation; // the v1 wire passes it on
