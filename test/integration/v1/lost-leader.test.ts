@@ -48,6 +48,21 @@ test("a former leader that responds may take longer than an election timeout", (
     expect(await reply).toBe("done");
   }));
 
+test.each([
+  ["POST", "/v1/locks/a?wait=30s&id=77", "unknown"],
+  ["GET", "/v1/kv/a?wait=30s", "none"],
+])("%s %s ends as soon as its member has no leader, although it has not begun to wait", (method, path, outcome) =>
+  V1Cluster.run(async (cluster) => {
+    const { lab, time, members } = cluster;
+    await cluster.sync();
+    lab.closeAfterMs = 8_000;
+    lab.isolate(members[1]!.memberId, 60_000);
+    const leaderlessAtMs = new Promise<number>((resolve) => members[1]!.onLeaderless!(() => resolve(time.now)));
+    const reply = await cluster.request(method, path)(1);
+    expect([time.now, await reply.json()]).toMatchObject([await leaderlessAtMs, { code: "no_leader", outcome }]);
+  }),
+);
+
 test("without a leader, the stream of a topic has status 200 and an error event, so that an EventSource tries again", () =>
   V1Cluster.run(async (cluster) => {
     const { lab, time, members } = cluster;

@@ -1,6 +1,7 @@
 /**
  * Ends a long poll or a stream when waiting has become wrong: its token is revoked, the server stops, or the member has no leader and so
- * receives no changes. All of that is only watched once the handler asks for its signal, so a call that need not wait pays for none of it.
+ * receives no changes. The first two are only watched once the handler asks for its signal, so a call that need not wait does not pay for
+ * them. A missing leader also blocks the reads and writes that precede the wait.
  */
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { type QuorateError, errInvalidAuthToken, errNoLeader, errWaitCanceled } from "../../../errors.ts";
@@ -17,7 +18,7 @@ export class LongCall {
   readonly #isPoll: boolean;
   /** Answers the client before the handler has ended, because its cleanup may need a leader. Set while it runs. */
   #reject: ((error: QuorateError) => void) | undefined;
-  #signal: AbortSignal | undefined;
+  #ended: AbortController | undefined;
   readonly #subscriptions: ((() => void) | undefined)[] = [];
 
   /** @param isPoll false for a stream, which reports a stop or a missing leader as its last event */
@@ -31,7 +32,8 @@ export class LongCall {
     try {
       const reply = await new Promise<ApiReply>((resolve, reject) => {
         this.#reject = reject;
-        Promise.resolve(handle(this.#call)).then(resolve, reject);
+        if (this.#isPoll) this.#subscriptions.push(this.#call.services.member.onLeaderless?.(() => this.#failWithoutLeader()));
+        if (this.#ended?.signal.aborted !== true) Promise.resolve(handle(this.#call)).then(resolve, reject);
       });
       const { body, headers } = reply;
       if (typeof body !== "function" || headers["content-type"] !== STREAM_HEADERS["content-type"]) return reply;
@@ -45,28 +47,29 @@ export class LongCall {
 
   /** See `Call.signal`. */
   get signal(): AbortSignal {
-    return (this.#signal ??= this.#watch());
+    if (this.#ended === undefined) this.#watch();
+    return this.#ended!.signal;
   }
 
-  #watch(): AbortSignal {
-    const { request, member, store, services } = this.#call;
-    const ended = new AbortController();
-    const reject = this.#reject;
+  #fail(error: QuorateError): void {
+    this.#reject?.(error);
+    (this.#ended ??= new AbortController()).abort(error);
+  }
+
+  #failWithoutLeader(): void {
+    this.#fail(errNoLeader(this.#call.store.hasProposed ? { outcome: "unknown" } : {}));
+  }
+
+  #watch(): void {
+    const { request, member, services } = this.#call;
+    const ended = (this.#ended = new AbortController());
     request.onHangUp?.((why = errWaitCanceled()) => ended.abort(why));
-    if (reject === undefined) return ended.signal;
-    const fail = (error: QuorateError): void => {
-      reject(error);
-      ended.abort(error);
-    };
-    this.#subscriptions.push(member.onRevoked?.(() => fail(errInvalidAuthToken())));
-    if (!this.#isPoll) return ended.signal;
+    if (this.#reject === undefined) return;
+    this.#subscriptions.push(member.onRevoked?.(() => this.#fail(errInvalidAuthToken())));
+    if (!this.#isPoll) return;
+    // A handler that writes answers by itself, because it may have just claimed something.
     const isRead = request.method === "GET" || request.method === "HEAD";
-    this.#subscriptions.push(
-      services.member.onLeaderless?.(() => fail(errNoLeader(store.hasProposed ? { outcome: "unknown" } : {}))),
-      // A handler that writes answers by itself, because it may have just claimed something.
-      services.waits?.add((error) => (isRead ? fail(error) : ended.abort(error))),
-    );
-    return ended.signal;
+    this.#subscriptions.push(services.waits?.add((error) => (isRead ? this.#fail(error) : ended.abort(error))));
   }
 }
 
