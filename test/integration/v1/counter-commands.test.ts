@@ -162,6 +162,14 @@ test("the leader deletes idle subjects, whose limit is listed until then", () =>
     expect([await names(), cluster.members.map(({ store }) => store.counters.subjects.size)]).toEqual([[], [0, 0, 0]]);
   }));
 
+test("an addition that its guard has refused stays refused when it is delivered again without one", () =>
+  V1Cluster.run(async (cluster) => {
+    for (const guard of [{ "quorate-guard": "/quorate/locks/l/1@1" }, {}]) {
+      const answers = await deliverAll([cluster.request("POST", "/v1/counters/c", undefined, { ...requestId(1), ...guard })]);
+      expect(answers).toMatchObject([{ status: 409, body: { code: "stale_holder" } }]);
+    }
+  }));
+
 test("an addition keeps its author", () =>
   V1Cluster.run(async (cluster) => {
     await cluster.request("POST", "/v1/counters/c", undefined, { "x-request-id": "r1" })(1);

@@ -4,7 +4,7 @@
  */
 import { type Bytes, EMPTY } from "../../../bytes/bytes.ts";
 import { checkAccess, checkRead } from "../../../access/authorised-member.ts";
-import { errTimeout } from "../../../errors.ts";
+import { errStaleHolder, errTimeout } from "../../../errors.ts";
 import { type DedupParts, type DedupRequest, deduplicate } from "../../../recipes/dedup.ts";
 import { foundAt, oneKey, txnOf } from "../../../recipes/requests.ts";
 import { isStoreFull } from "../../../replica/space/capacity.ts";
@@ -55,7 +55,6 @@ export class Delivery<Command extends CounterCommand> {
   /** That of the request ID. */
   readonly session: CommandSession | undefined;
   readonly #parts: DedupParts | undefined;
-  readonly #guard: ReturnType<typeof conditionsOf> | undefined;
 
   /** @param parts for the caller's own idempotency key @throws QuorateError badField */
   constructor(call: Call, { command, format }: CounterRequest<Command>, parts: DedupParts | undefined) {
@@ -65,12 +64,10 @@ export class Delivery<Command extends CounterCommand> {
     this.format = format;
     this.session = parts === undefined ? call.once : undefined;
     this.#parts = parts;
-    this.#guard = guard;
     this.command = command;
     if (parts === undefined && guard === undefined) return;
     const compare = [...(parts?.compare ?? []), ...(guard?.compares ?? [])];
-    const reads = [...(parts?.reads ?? []), ...(guard?.failureReads ?? [])];
-    this.command = { ...command, conditions: txnOf(compare, parts?.record() ?? [], reads) };
+    this.command = { ...command, conditions: txnOf(compare, parts?.record() ?? [], parts?.reads ?? []) };
   }
 
   /** The reply of an earlier delivery with the request ID, if this member has applied one. @throws QuorateError keyReused, resultNotKept */
@@ -131,6 +128,6 @@ export class Delivery<Command extends CounterCommand> {
   #afterFailedCondition(result: TxnResult): ApiReply {
     const recorded = this.#parts?.recorded(foundAt(result, 0));
     if (recorded !== undefined) return this.format(recorded.result, recorded.revision);
-    throw this.#guard!.errorFor(result.responses.slice(this.#parts?.reads.length ?? 0));
+    throw errStaleHolder(); // possibly that of an earlier delivery, which had a guard
   }
 }
