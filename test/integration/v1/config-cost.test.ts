@@ -75,6 +75,9 @@ test.each([
     await cluster.request("PUT", "/v1/config/app/a", "1", headersOf(1))(0);
     await cluster.request("PUT", "/v1/counters/c", { value: 1 }, headersOf(2))(0);
     const { kvs } = cluster.members[0]!.store.range(readOf(keysUnder(ascii("/"))));
-    expect([kvs.map(({ key }) => key), cluster.lab.leases()]).toEqual([["/quorate/config/app/a", "/quorate/counters/c"], []]);
+    expect([kvs.map(({ key }) => key), cluster.lab.leases()]).toEqual([
+      ["/quorate/config/app/a", "/quorate/counters/c", expect.stringMatching(/^\/quorate\/publications\/app\//)],
+      [],
+    ]);
   }),
 );

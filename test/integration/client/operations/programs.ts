@@ -75,6 +75,14 @@ export const PROGRAMS: Readonly<Record<string, (q: sdk.FullClient) => Promise<un
       await sdk.setConfigSchema(q, "app", null),
     ];
   },
+  "config history": async (q) => {
+    const config = q.config("app");
+    for (const limit of [1, 2]) await config.set("limit", limit);
+    const { changed } = await config.rollBack();
+    const history = (await config.history()).map(({ set, kept }) => [set, kept]);
+    await config.eraseHistory();
+    return [changed, history, (await config.get("limit"))?.value, (await config.history()).map(({ kept }) => kept)];
+  },
   tasks: async (q) => {
     const task = q.task("t");
     const session = await q.session({ ttl });
@@ -145,6 +153,7 @@ export const PROGRAM_ENTRIES: Readonly<Record<string, readonly string[]>> = {
   "keys with a TTL": ["kv:..:read,write"],
   counters: ["counters:c:manage"],
   config: ["config:app:manage"],
+  "config history": ["config:app:manage"],
   tasks: ["tasks:t:manage"],
   semaphores: ["semaphores:s:manage"],
   schedules: ["schedules:s:manage"],
