@@ -174,7 +174,11 @@ export const CONTENTS: readonly PageContents[] = [
     title: "Configuration",
     guides: ["recipes/config"],
     sections: [
-      { title: "Publishing and reading values", modules: recipe("config|typed-config|typed-near-config|rollout"), first: ["q.config"] },
+      {
+        title: "Publishing and reading values",
+        modules: recipe("config|typed-config|typed-near-config|rollout|publications"),
+        first: ["q.config"],
+      },
     ],
   },
   {
