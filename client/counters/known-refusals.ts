@@ -4,11 +4,11 @@
  */
 import { BoundedMap } from "../../core/bounded-map.ts";
 import type { RecipeContext } from "../../core/recipes/client-port.ts";
+import type { RateResult } from "../../core/store/counters/gcra.ts";
 import { cacheKey } from "../cached/cache-key.ts";
 import { currentCaller } from "../cached/caller.ts";
 import { clientKey } from "../cached/client-key.ts";
 import type { HttpStore } from "../transport/http-store.ts";
-import type { Taken } from "./limit.ts";
 
 /** How long a reset or a new rule of another process can go unnoticed. */
 const KNOWN_MS_MAX = 1_000;
@@ -18,7 +18,7 @@ const VARIANTS_MAX = 4;
 
 interface Refusal {
   readonly variant: string;
-  readonly taken: Taken;
+  readonly taken: RateResult;
   /** Both are on the monotonic clock. */
   readonly receivedMs: number;
   readonly untilMs: number;
@@ -38,7 +38,11 @@ export interface TakeRequest {
 }
 
 /** Repeats a recent refusal of the same request, or sends it. */
-export async function unlessRefused(context: RecipeContext, request: TakeRequest, send: () => Promise<Taken>): Promise<Taken> {
+export async function unlessRefused<Taken extends RateResult>(
+  context: RecipeContext,
+  request: TakeRequest,
+  send: () => Promise<Taken>,
+): Promise<Taken> {
   const { host, store } = context;
   const { path, query, signal } = request;
   const caller = currentCaller(store);
@@ -52,7 +56,7 @@ export async function unlessRefused(context: RecipeContext, request: TakeRequest
     const known = refusals.get(path)?.find((one) => one.variant === variant);
     const now = host.monotonicMs();
     signal?.throwIfAborted();
-    if (known !== undefined && now < known.untilMs) return aged(known.taken, Math.floor(now - known.receivedMs));
+    if (known !== undefined && now < known.untilMs) return aged(known.taken as Taken, Math.floor(now - known.receivedMs));
   }
   const sentMs = host.monotonicMs();
   const taken = await send();
@@ -65,7 +69,7 @@ export async function unlessRefused(context: RecipeContext, request: TakeRequest
   return taken;
 }
 
-function aged(taken: Taken, ms: number): Taken {
+function aged<Taken extends RateResult>(taken: Taken, ms: number): Taken {
   return { ...taken, retryAfterMs: taken.retryAfterMs - ms, resetMs: Math.max(0, taken.resetMs - ms) };
 }
 

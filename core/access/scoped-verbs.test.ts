@@ -33,7 +33,7 @@ import { deleteTask, directTask, forgetWorker, reportProgress } from "../recipes
 import { deleteCursor, moveCursor, publish, setRetention } from "../recipes/queues/topic.ts";
 import type { AuthChange } from "../store/auth/auth-change.ts";
 import type { AuthStore } from "../store/auth/auth-store.ts";
-import type { CounterCommand } from "../store/counters/counter-command.ts";
+import type { CounterCommand } from "../store/command.ts";
 import { permissionOfEntry } from "../tokens/role-entries.ts";
 import { overlay } from "../overlay.ts";
 import type { Member } from "../replica/member.ts";

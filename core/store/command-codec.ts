@@ -13,24 +13,26 @@ import { MsgpackReader, MsgpackWriter, errMalformed } from "../bytes/msgpack.ts"
 import { QuorateError } from "../errors.ts";
 import { assert, unreachable, verify } from "../invariant.ts";
 import {
+  type AddCommand,
   type Alarm,
   type AppendRequest,
   type Command,
   type Compare,
+  type CounterCommand,
   type DeleteRequest,
   type LeaseId,
-  type OwnCommand,
-  type StoreCommand,
   NO_LEASE,
   type Operation,
+  type OwnCommand,
   type PutRequest,
   type RangeRequest,
+  type StoreCommand,
+  type TakeCommand,
   type TxnExtras,
   type TxnRequest,
   commandWithin,
 } from "./command.ts";
 import { AUTHOR_BYTES_MAX } from "./author.ts";
-import type { AddCommand, CounterCommand, TakeCommand } from "./counters/counter-command.ts";
 import type { NamespaceChange } from "./namespace-change.ts";
 import { numberOf } from "./numbered-names.ts";
 import { LATEST_STATE_VERSION } from "./state-machine-version.ts";

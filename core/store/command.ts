@@ -5,7 +5,7 @@
 import type { NamespaceChange } from "./namespace-change.ts";
 import type { Bytes } from "../bytes/bytes.ts";
 import type { AuthChange, CommandAuth } from "./auth/auth-change.ts";
-import type { CounterCommand, DecisionResult } from "./counters/counter-command.ts";
+import type { Rate } from "./counters/gcra.ts";
 import type { V2Command, V2Result } from "./v2-tree/v2-command.ts";
 import type { QuorateError } from "../errors.ts";
 import type { Steps } from "../flow/steps.ts";
@@ -181,6 +181,51 @@ export interface RequestCommand {
   readonly action: "claim" | "record" | "release" | "refuse";
   /** `claim`: identifies the member and the delivery. `record`: the reply. `refuse`: the reason. */
   readonly text: Bytes;
+}
+
+/** What the commands of counters and rate limits share. They are decided where they are applied: see counters/counters.ts. */
+interface Conditional {
+  /**
+   * A guard or an idempotency key. If a comparison fails, the result is that of this transaction. `success` has only puts, which are
+   * executed if the command takes effect, with the note of the decision appended to their values.
+   */
+  readonly conditions?: TxnRequest;
+}
+
+/** Adds to the number in a key. The numbers are decimal text. */
+export interface AddCommand extends Conditional {
+  readonly kind: "add";
+  readonly key: Bytes;
+  readonly amount: string;
+  /** Bounds of the total, which includes the keys under `<key>/`. Default: those of a signed 64-bit number. */
+  readonly min: string | null;
+  readonly max: string | null;
+}
+
+/** Takes tokens from the rate limit of a subject. */
+export interface TakeCommand extends Conditional {
+  readonly kind: "take";
+  /** `/quorate/limits/<name>/<subject>`. No such key is written, but permissions and deletions treat the subject as this key. */
+  readonly key: Bytes;
+  readonly n: number;
+  /** Take up to this many, if they are available. */
+  readonly reserve: number;
+  /** null for the stored rule. */
+  readonly rate: Rate | null;
+  /** Whether `rate` may differ from a stored rule. */
+  readonly mayOverride: boolean;
+}
+
+/** Since state-machine version 9. */
+export type CounterCommand = AddCommand | TakeCommand;
+
+/** The result of a counter command whose conditions hold. */
+export interface DecisionResult {
+  readonly op: "decision";
+  /** False if a take was refused. */
+  readonly ok: boolean;
+  /** What the reply needs. Of an addition: the total. Of a take: see `formatTaken`. */
+  readonly note: Bytes;
 }
 
 /** A command for one store, without its timestamp and attributes. */

@@ -2,6 +2,9 @@
 import { type Rate, checkRate } from "../../store/counters/gcra.ts";
 import { type Duration, milliseconds } from "../durations.ts";
 
+// For a limiter that applies a rule by itself while the store is unavailable.
+export { type Arrival, take } from "../../store/counters/gcra.ts";
+
 /** A rate limit: `limit` in each `per`, and up to `burst` at once. */
 export interface Rule {
   /** Number allowed in each period, from 1 to 1,000,000,000. */

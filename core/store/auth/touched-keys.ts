@@ -3,8 +3,16 @@
  * rules are those of etcd 3.4 (etcdserver/apply_auth.go), verified against the responses of a running etcd.
  */
 import { type Bytes, EMPTY, prefixEnd } from "../../bytes/bytes.ts";
-import { type CommandBody, type Compare, type KeyRange, type LeaseId, NO_LEASE, type Operation, type TxnRequest } from "../command.ts";
-import type { CounterCommand } from "../counters/counter-command.ts";
+import {
+  type CommandBody,
+  type Compare,
+  type CounterCommand,
+  type KeyRange,
+  type LeaseId,
+  NO_LEASE,
+  type Operation,
+  type TxnRequest,
+} from "../command.ts";
 import { ruleKeyOf } from "../counters/limit-usage.ts";
 import { revokedBy } from "../txn-extras.ts";
 import type { V2Command } from "../v2-tree/v2-command.ts";

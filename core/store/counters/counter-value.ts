@@ -1,7 +1,6 @@
 /** The numbers in the keys of a counter. Since state-machine version 9, this is replicated behaviour. */
 import { errConflict } from "../../errors.ts";
-import type { KeyValue } from "../command.ts";
-import type { AddCommand } from "./counter-command.ts";
+import type { AddCommand, KeyValue } from "../command.ts";
 import { errForeignValue } from "./foreign-value.ts";
 
 export const INT64_MIN = -0x8000_0000_0000_0000n;

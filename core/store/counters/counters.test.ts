@@ -2,10 +2,9 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { type Bytes, EMPTY, ascii, prefixEnd } from "../../bytes/bytes.ts";
 import { createdAt, oneKey, putOp, rangeOp, readOf, txnOf } from "../../recipes/requests.ts";
 import { decodeCommand, encodeCommand } from "../command-codec.ts";
-import type { Command, CommandSession, Outcome, StoreCommand } from "../command.ts";
+import type { AddCommand, Command, CommandSession, DecisionResult, Outcome, StoreCommand, TakeCommand } from "../command.ts";
 import { COUNTER_STATE_VERSION } from "../state-machine-version.ts";
 import { StateMachine } from "../state-machine.ts";
-import type { AddCommand, DecisionResult, TakeCommand } from "./counter-command.ts";
 import type { Rate } from "./gcra.ts";
 import { parseTaken } from "./limit-usage.ts";
 

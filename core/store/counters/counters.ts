@@ -6,9 +6,18 @@
  * slower. A take therefore rarely changes the order of the table, and a new rule changes nothing in it.
  */
 import { type Bytes, prefixEnd, successor } from "../../bytes/bytes.ts";
-import { type KeyRange, NO_LEASE, type Outcome, type TxnRequest, type TxnResult } from "../command.ts";
+import {
+  type AddCommand,
+  type CounterCommand,
+  type DecisionResult,
+  type KeyRange,
+  NO_LEASE,
+  type Outcome,
+  type TakeCommand,
+  type TxnRequest,
+  type TxnResult,
+} from "../command.ts";
 import { type TransactionContext, executePlan, executeTxn, planTxn } from "../mvcc/transaction.ts";
-import type { AddCommand, CounterCommand, DecisionResult, TakeCommand } from "./counter-command.ts";
 import { type Sum, decideAdd } from "./counter-value.ts";
 import { type TakePlan, decideTake, formatTaken, formatUsages, parseUsages, refilledAt, ruleKeyOf, usagesIn } from "./limit-usage.ts";
 

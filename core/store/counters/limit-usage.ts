@@ -7,8 +7,7 @@
  */
 import type { Bytes } from "../../bytes/bytes.ts";
 import { errConflict, errPermissionDenied, isQuorateError } from "../../errors.ts";
-import type { KeyValue } from "../command.ts";
-import type { TakeCommand } from "./counter-command.ts";
+import type { KeyValue, TakeCommand } from "../command.ts";
 import { errForeignValue } from "./foreign-value.ts";
 import { type Arrival, type Rate, type RateResult, checkRate, rescale, take } from "./gcra.ts";
 

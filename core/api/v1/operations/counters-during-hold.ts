@@ -10,8 +10,16 @@ import { withPermit } from "../../../recipes/permits.ts";
 import { extrasOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { sharedLeaseFor, withSharedLease } from "../../../recipes/session/shared-lease.ts";
 import { timestampMs } from "../../../recipes/timestamps.ts";
-import { type Compare, type CommandSession, type LeaseId, NO_LEASE, type Operation } from "../../../store/command.ts";
-import type { AddCommand, CounterCommand, TakeCommand } from "../../../store/counters/counter-command.ts";
+import {
+  type AddCommand,
+  type CommandSession,
+  type Compare,
+  type CounterCommand,
+  type LeaseId,
+  NO_LEASE,
+  type Operation,
+  type TakeCommand,
+} from "../../../store/command.ts";
 import { shardsOf, withNote } from "../../../store/counters/counters.ts";
 import { refillMs } from "../../../store/counters/gcra.ts";
 import { formatTaken, ruleKeyOf } from "../../../store/counters/limit-usage.ts";

@@ -5,7 +5,7 @@
 import type { Bytes } from "../../../bytes/bytes.ts";
 import { type QuorateError, isQuorateError } from "../../../errors.ts";
 import { timestampMs } from "../../../recipes/timestamps.ts";
-import type { TakeCommand } from "../../../store/counters/counter-command.ts";
+import type { TakeCommand } from "../../../store/command.ts";
 import { type TakePlan, formatTaken } from "../../../store/counters/limit-usage.ts";
 import type { StoreView } from "../../../store/store-view.ts";
 import type { ApiReply } from "../../http/exchange.ts";
