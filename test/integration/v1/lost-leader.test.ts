@@ -1,5 +1,6 @@
 /** Requests at a follower when the leader's machine fails without closing its connections: see core/replica/cluster/leader-calls.ts. */
 import { expect, test } from "vitest";
+import type { Id } from "../../support/members/lab-cluster.ts";
 import { V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const UNKNOWN = [503, { outcome: "unknown" }];
@@ -56,7 +57,7 @@ test.each([
     const { lab, time, members } = cluster;
     await cluster.sync();
     lab.closeAfterMs = 8_000;
-    lab.isolate(members[1]!.memberId, 60_000);
+    lab.isolate(members[1]!.memberId as Id, 60_000);
     const leaderlessAtMs = new Promise<number>((resolve) => members[1]!.onLeaderless!(() => resolve(time.now)));
     const reply = await cluster.request(method, path)(1);
     expect([time.now, await reply.json()]).toMatchObject([await leaderlessAtMs, { code: "no_leader", outcome }]);
