@@ -225,7 +225,7 @@ function fieldCount(command: StoreCommand, typed: boolean): number {
     case "request":
       return 2;
     case "add":
-      return 5;
+      return 6;
     case "take":
       return 6;
     case "expireSubjects":
@@ -390,12 +390,13 @@ function writeOperation(writer: MsgpackWriter, operation: Operation, depth: numb
   }
 }
 
-function writeAdd(writer: MsgpackWriter, { key, amount, min, max }: AddCommand): void {
+function writeAdd(writer: MsgpackWriter, { key, amount, min, max, omitsShards }: AddCommand): void {
   writer.bytes(key);
   for (const number of [amount, min, max]) {
     if (number === null) writer.nil();
     else writer.bytes(ascii(number));
   }
+  writer.boolean(omitsShards === true);
 }
 
 function writeTake(writer: MsgpackWriter, { key, n, reserve, rate, mayOverride }: TakeCommand): void {
@@ -691,7 +692,14 @@ function readOperation(reader: MsgpackReader, fields: number, number: number, de
 
 function readAdd(reader: MsgpackReader): AddCommand {
   const bound = (): string | null => (reader.isNil() ? null : reader.bytes());
-  return { kind: "add", key: reader.bytes(), amount: reader.bytes(), min: bound(), max: bound() };
+  return {
+    kind: "add",
+    key: reader.bytes(),
+    amount: reader.bytes(),
+    min: bound(),
+    max: bound(),
+    ...(reader.boolean() && { omitsShards: true }),
+  };
 }
 
 function readTake(reader: MsgpackReader): TakeCommand {

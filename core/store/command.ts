@@ -200,6 +200,8 @@ export interface AddCommand extends Conditional {
   /** Bounds of the total, which includes the keys under `<key>/`. Default: those of a signed 64-bit number. */
   readonly min: string | null;
   readonly max: string | null;
+  /** Leaves those keys out of the total, for a caller who may not read them. */
+  readonly omitsShards?: true;
 }
 
 /** Takes tokens from the rate limit of a subject. */

@@ -352,7 +352,7 @@ export class StateMachine extends StoreReader {
       case "delete":
         return this.#committed(executeDelete(command, this.state.context));
       case "txn":
-        return this.#executeTxn(command);
+        return this.#executeTxn(this.counters.failingIfOutdated(command));
       case "add":
       case "take":
         this.#checkHasCounters();

@@ -17,7 +17,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from "../command.ts";
-import { type TransactionContext, executePlan, executeTxn, planTxn } from "../mvcc/transaction.ts";
+import { SUBJECT_KEYS, type TransactionContext, executePlan, executeTxn, planTxn } from "../mvcc/transaction.ts";
 import { type Sum, decideAdd } from "./counter-value.ts";
 import { type TakePlan, decideTake, formatTaken, formatUsages, parseUsages, refilledAt, ruleKeyOf, usagesIn } from "./limit-usage.ts";
 
@@ -73,7 +73,7 @@ export class Counters {
   /** What an addition would do now. @throws QuorateError as `decideAdd` */
   planAdd(command: AddCommand): Sum {
     const { store } = this.#context;
-    return decideAdd(command, store.get(command.key), store.scan(shardsOf(command.key)));
+    return decideAdd(command, store.get(command.key), command.omitsShards ? [] : store.scan(shardsOf(command.key)));
   }
 
   /** What a take would do at a timestamp. A subject that is not in the table may still have its key. @throws QuorateError as `decideTake` */
@@ -89,6 +89,19 @@ export class Counters {
     const { store, subjects } = this.#context;
     if (conditions !== undefined && conditions.success.length > 0) return false;
     return (kind === "take" && subjects.get(key) !== undefined) || store.head(key) !== undefined;
+  }
+
+  /**
+   * Makes a transaction fail if it depends on the key of a subject that has a row, because the row has replaced that key. A member that has
+   * missed the end of the upgrade hold would otherwise grant a take that nothing counts.
+   */
+  failingIfOutdated(request: TxnRequest): TxnRequest {
+    const { subjects } = this.#context;
+    if (subjects.totals.size === 0) return request;
+    const outdated = request.compare.find(
+      ({ key, target }) => target === "mod" && key.startsWith(SUBJECT_KEYS.from) && subjects.get(key) !== undefined,
+    );
+    return outdated === undefined ? request : { ...request, compare: [{ ...outdated, operator: "less", value: 0 }] };
   }
 
   /** Executes a command. The caller commits its writes. If it throws, nothing was written. @throws QuorateError */

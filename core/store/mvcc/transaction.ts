@@ -58,7 +58,7 @@ export interface TransactionContext {
 }
 
 /** The keys that stand for subjects of rate limits. */
-const SUBJECT_KEYS = { from: "/quorate/limits/", to: "/quorate/limits0" } as const;
+export const SUBJECT_KEYS = { from: "/quorate/limits/", to: "/quorate/limits0" } as const;
 
 // ---- validation without state
 

@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { REQUEST_ID_PREFIX } from "../../../core/recipes/request-id.ts";
 import { COUNTER_STATE_VERSION } from "../../../core/store/state-machine-version.ts";
+import { signIn } from "../../support/access/deployment.ts";
 import { type Deliver, V1Cluster } from "../../support/members/v1-cluster.ts";
 
 const HOLD = COUNTER_STATE_VERSION - 1;
@@ -169,6 +170,30 @@ test("an addition that its guard has refused stays refused when it is delivered 
       expect(answers).toMatchObject([{ status: 409, body: { code: "stale_holder" } }]);
     }
   }));
+
+test("a take at a member that has missed the end of the hold is counted", () =>
+  V1Cluster.run(async (cluster) => {
+    const statusAt = async (member: number): Promise<number> => (await take(cluster, "limit=3&per=1d")(member)).status;
+    await statusAt(2);
+    cluster.stopForwarding();
+    await cluster.lag(2);
+    await endHold(cluster);
+    expect([await statusAt(0), await statusAt(2), await statusAt(0)]).toEqual([200, 200, 429]);
+  }, HOLD));
+
+test.each(VERSIONS)("the total leaves out shards that the caller may not read, at version %i", (version) =>
+  V1Cluster.run(async (cluster) => {
+    const issued = await cluster.request(
+      "POST",
+      "/v1/tokens",
+      { allow: ["kv:/quorate/counters/c:read,write"], ttl: "1h" },
+      signIn("root"),
+    )(0);
+    const narrow = { authorization: `Bearer ${((await issued.json()) as { token: string }).token}` };
+    await cluster.request("POST", "/v1/counters/c", { add: 100, shards: 2 })(0);
+    expect(await (await cluster.request("POST", "/v1/counters/c", undefined, narrow)(0)).json()).toMatchObject({ value: 1 });
+  }, version),
+);
 
 test("an addition keeps its author", () =>
   V1Cluster.run(async (cluster) => {

@@ -3,7 +3,6 @@
  * and writes the result with a compare-and-swap. A subject is then a key, on a lease that all subjects of a slice of time share.
  */
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
-import { mayRead } from "../../../access/authorised-member.ts";
 import { type QuorateError, errContended, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
 import { notDeleted, notWrittenAfter } from "../../../recipes/counters/counter-shards.ts";
 import { withPermit } from "../../../recipes/permits.ts";
@@ -100,13 +99,13 @@ function unchanged(store: StoreView, key: Bytes): Compare {
   return modifiedAt(key, store.range(readOf(oneKey(key))).kvs[0]?.modRevision ?? 0);
 }
 
-function planAdd({ call, format }: HeldDelivery, command: AddCommand, store: StoreView, isCurrent: boolean): Swap {
+function planAdd({ format }: HeldDelivery, command: AddCommand, store: StoreView, isCurrent: boolean): Swap {
   const { own, total } = store.counters.planAdd(command);
   const shards = shardsOf(command.key);
   const { kvs } = store.range(readOf(shards));
   // Without a bound, shards may change after they were read. Otherwise busy ones would keep the addition from ever succeeding.
   const mayChange = (command.min ?? command.max) === null && isCurrent;
-  const comparesShards = !mayChange && mayRead(store.auth, call.caller, shards);
+  const comparesShards = !mayChange && command.omitsShards !== true;
   const ofShards = comparesShards ? [notWrittenAfter(shards, store.revision), ...notDeleted(kvs)] : [];
   const note = ascii(String(total));
   const compare = [unchanged(store, command.key), ...ofShards];

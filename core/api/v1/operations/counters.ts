@@ -1,6 +1,9 @@
 /** Operations for counters: see core/recipes/counters/counter.ts. */
 import * as z from "zod";
 import type { Bytes } from "../../../bytes/bytes.ts";
+import { mayRead } from "../../../access/authorised-member.ts";
+import type { AddCommand } from "../../../store/command.ts";
+import { shardsOf } from "../../../store/counters/counters.ts";
 import { errBadField } from "../../../errors.ts";
 import { counterKey, deleteCounter, readCounter, setCounter } from "../../../recipes/counters/counter.ts";
 import { jsonNumber } from "../../../recipes/with-json.ts";
@@ -47,7 +50,13 @@ const add = operation("POST", "/v1/counters/{name}", () => ({
     const key = shards === 1 ? counterKey(name) : (`${counterKey(name)}/${call.services.randomBytes(1)[0]! % shards}` as Bytes);
     const command = { kind: "add", key, amount: String(n), min: min?.toString() ?? null, max: max?.toString() ?? null } as const;
     const dedup = () => ({ kind: "counters", name, request: [n, min, max, shards].map(String) });
-    return deliver(call, { command, dedup, format: addedReply }, (delivery) => delivery.repeatedReply() ?? delivery.propose());
+    const run = (decided: AddCommand) =>
+      deliver(call, { command: decided, dedup, format: addedReply }, (delivery) => delivery.repeatedReply() ?? delivery.propose());
+    const { member } = call.services;
+    const readsShards = (): boolean => mayRead(member.store.auth, call.caller, shardsOf(key));
+    if (readsShards()) return run(command);
+    // A permission for the counter's own key is enough to add to it. The roles of this member may be stale.
+    return Promise.resolve(member.readBarrier()).then(() => run(readsShards() ? command : { ...command, omitsShards: true }));
   },
 }));
 
