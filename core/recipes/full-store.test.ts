@@ -107,7 +107,7 @@ test("values of a configuration can be deleted, also by the first client that wr
 });
 
 test("a configuration can be changed without a record, and a deletion frees its publications too", async () => {
-  const keeper = { context, isFull: () => true };
+  const keeper = { context, isFull: async () => true };
   const publish = (key: string, value: ReturnType<typeof ascii> | null, options = {}) =>
     publishConfig(context, "app", [{ key, value }], options);
   for (const key of ["a", "b"]) await lab.run(publish(key, ascii("1")));

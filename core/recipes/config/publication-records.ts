@@ -25,7 +25,7 @@ export interface Keeper {
   readonly context: RecipeContext;
   readonly by?: Publisher | undefined;
   /** Whether the store refuses new keys for lack of space. */
-  readonly isFull?: () => boolean;
+  readonly isFull?: () => Promise<boolean>;
 }
 
 /** The change of one key. */
@@ -48,7 +48,7 @@ export async function planRecord(keeper: Keeper, name: string, changes: readonly
   const { context, by } = keeper;
   const { revisions, recorded, values } = await readReplaced(context, changes, options);
   if (recorded.length === 0) return { revisions, writes: [] };
-  if (keeper.isFull?.() === true) {
+  if ((await keeper.isFull?.()) === true) {
     // A full store accepts small changes, but no record. After a deletion without one, the others could give wrong states.
     const deletes = recorded.some(([, action]) => action === "delete");
     return { revisions, writes: deletes ? [deleteOp(keysUnder(publicationsPrefix(name)))] : [] };

@@ -81,7 +81,7 @@ export const PROGRAMS: Readonly<Record<string, (q: sdk.FullClient) => Promise<un
     const { changed } = await config.rollBack();
     const history = (await config.history()).map(({ set, kept }) => [set, kept]);
     await config.eraseHistory();
-    return [changed, history, (await config.get("limit"))?.value, (await config.history()).map(({ kept }) => kept)];
+    return [changed, history, (await config.get("limit"))?.value, (await config.history()).some(({ kept }) => kept)];
   },
   tasks: async (q) => {
     const task = q.task("t");

@@ -38,7 +38,11 @@ type Listed = z.infer<typeof publicationOut>;
 export function keeperOf({ services, caller, request }: Pick<Call, "services" | "caller" | "request">): Keeper {
   const address = addressOf(new RequestCredentials(request).source?.from ?? "");
   const by = caller.user ? { user: caller.user } : address === "" ? undefined : { address };
-  const isFull = (): boolean => services.member.store.alarms().some(({ alarm }) => alarm === "nospace");
+  const hasAlarm = (): boolean => services.member.store.alarms().some(({ alarm }) => alarm === "nospace");
+  const isFull = async (): Promise<boolean> => {
+    if (hasAlarm()) await services.member.readBarrier(); // the alarm may just have been disarmed
+    return hasAlarm();
+  };
   return { context: contextAs(services, ROOT), by, isFull };
 }
 
