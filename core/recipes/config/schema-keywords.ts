@@ -33,26 +33,31 @@ const isNames = (value: unknown): boolean => Array.isArray(value) && value.every
 const isList = (value: unknown): value is unknown[] => Array.isArray(value) && value.length > 0;
 const isType = (value: unknown): boolean => TYPES.includes(value as string);
 
-const KEYWORDS: readonly (readonly [keywords: RegExp, isValid: (value: unknown) => boolean, expected: string])[] = /* @__PURE__ */ (() => [
-  [/^type$/, (value) => (isList(value) ? value.every(isType) : isType(value)), `one of ${TYPES.join(", ")}, or a list of them`],
-  [/^(minimum|maximum|exclusive(Minimum|Maximum))$/, (value) => typeof value === "number", "a number"],
-  [/^multipleOf$/, (value) => typeof value === "number" && value > 0, "a number above 0"],
-  [/^(min|max)(Length|Items|Contains|Properties)$/, (value) => Number.isInteger(value) && Number(value) >= 0, "a whole number from 0"],
-  [/^uniqueItems$/, (value) => typeof value === "boolean", "true or false"],
-  [/^enum$/, Array.isArray, "a list"],
-  [/^required$/, isNames, 'a list of names, next to "properties"'],
-  [/^dependentRequired$/, (value) => isObject(value) && Object.values(value).every(isNames), "an object with lists of names"],
-  [/^items$/, (value) => !Array.isArray(value), 'one schema. For a tuple, use "prefixItems"'],
-  [LIST_OF_SCHEMAS, isList, "a list of one or more schemas"],
-  [SCHEMAS_BY_NAME, isObject, "an object with a schema for each name"],
-  [/^(\$ref|format)$/, isText, "a string"],
-  [/^\$id$/, (value) => isText(value) && !/#./.test(value), 'a URI without a fragment. For a name, use "$anchor"'],
-  [/^\$(anchor|dynamicAnchor)$/, (value) => isText(value) && /^[A-Za-z_][\w.-]*$/.test(value), "a name such as port"],
-  // Generators declare older drafts. What those define differently is refused above.
-  [/^\$schema$/, (value) => /^https?:\/\/json-schema\.org\//.test(String(value)), '"https://json-schema.org/draft/2020-12/schema"'],
-  [/^\$(dynamic|recursive)Ref$/, () => false, "removed, because it is not supported: use $ref"],
-  [/^pattern$/, (value) => expectedOfPattern(value) === undefined, PATTERN],
-])();
+const KEYWORDS = /* @__PURE__ */ listKeywords();
+
+/** A function, so that bundlers can drop the list. */
+function listKeywords(): readonly (readonly [keywords: RegExp, isValid: (value: unknown) => boolean, expected: string])[] {
+  return [
+    [/^type$/, (value) => (isList(value) ? value.every(isType) : isType(value)), `one of ${TYPES.join(", ")}, or a list of them`],
+    [/^(minimum|maximum|exclusive(Minimum|Maximum))$/, (value) => typeof value === "number", "a number"],
+    [/^multipleOf$/, (value) => typeof value === "number" && value > 0, "a number above 0"],
+    [/^(min|max)(Length|Items|Contains|Properties)$/, (value) => Number.isInteger(value) && Number(value) >= 0, "a whole number from 0"],
+    [/^uniqueItems$/, (value) => typeof value === "boolean", "true or false"],
+    [/^enum$/, Array.isArray, "a list"],
+    [/^required$/, isNames, 'a list of names, next to "properties"'],
+    [/^dependentRequired$/, (value) => isObject(value) && Object.values(value).every(isNames), "an object with lists of names"],
+    [/^items$/, (value) => !Array.isArray(value), 'one schema. For a tuple, use "prefixItems"'],
+    [LIST_OF_SCHEMAS, isList, "a list of one or more schemas"],
+    [SCHEMAS_BY_NAME, isObject, "an object with a schema for each name"],
+    [/^(\$ref|format)$/, isText, "a string"],
+    [/^\$id$/, (value) => isText(value) && !/#./.test(value), 'a URI without a fragment. For a name, use "$anchor"'],
+    [/^\$(anchor|dynamicAnchor)$/, (value) => isText(value) && /^[A-Za-z_][\w.-]*$/.test(value), "a name such as port"],
+    // Generators declare older drafts. What those define differently is refused above.
+    [/^\$schema$/, (value) => /^https?:\/\/json-schema\.org\//.test(String(value)), '"https://json-schema.org/draft/2020-12/schema"'],
+    [/^\$(dynamic|recursive)Ref$/, () => false, "removed, because it is not supported: use $ref"],
+    [/^pattern$/, (value) => expectedOfPattern(value) === undefined, PATTERN],
+  ];
+}
 
 /** What a keyword must be instead of this value; undefined if the value is valid. Its subschemas are not checked. */
 export function expectedOf(keyword: string, value: unknown): string | undefined {

@@ -1,7 +1,7 @@
 /** Validates an instance before it is written, in the client and on every route of the server. */
 import { errBadField } from "../../errors.ts";
 import { type Location, endpointOf } from "./endpoint.ts";
-import { mapLabels } from "./instance-labels.ts";
+import { LABELS, type Labels } from "./instance-labels.ts";
 import { whyNotAField } from "./option-names.ts";
 import type { Value } from "./registry.ts";
 import { type ServiceInfo, hasRightType, withDefaults } from "./services.ts";
@@ -12,7 +12,7 @@ export interface SentService extends Omit<ServiceInfo, "address"> {
   readonly url?: string | undefined;
 }
 
-const FIELDS: Readonly<Record<keyof SentService, true>> = /* @__PURE__ */ (() => ({
+const FIELDS: Readonly<Record<Exclude<keyof SentService, keyof Labels>, true>> = {
   address: true,
   port: true,
   scheme: true,
@@ -22,13 +22,13 @@ const FIELDS: Readonly<Record<keyof SentService, true>> = /* @__PURE__ */ (() =>
   status: true,
   meta: true,
   check: true,
-  ...mapLabels(() => true as const),
-}))();
+};
 
 /** Returns an instance as it is stored. @throws QuorateError `badField` */
 export function checkService(sent: SentService): Value {
   for (const [name, value] of Object.entries(sent))
-    if (value !== undefined && !Object.hasOwn(FIELDS, name)) throw errBadField(name, whyNotAField(name));
+    if (value !== undefined && !Object.hasOwn(FIELDS, name) && !LABELS.includes(name as keyof Labels))
+      throw errBadField(name, whyNotAField(name));
   const stored = withDefaults(withAddress(sent));
   // With etcd, no server checks the types, and readers would leave the field out.
   for (const [name, value] of Object.entries(sent))
