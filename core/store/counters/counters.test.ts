@@ -50,7 +50,7 @@ test("the commands need state-machine version 9", () => {
 });
 
 test.each<[StoreCommand, string]>([
-  [adding(-2n, { key: ascii("c"), min: "0" }), "01971100c40163c4022d32c40130c0c0"],
+  [adding(-2n, { key: ascii("c"), min: "0" }), "01981100c40163c4022d32c40130c0c2c0"],
   [{ ...taking(rate(3, 100, 4), 2), key: ascii("s") }, "01981200c40173020293036404c3c0"],
   [{ kind: "expireSubjects" }, "01921300"],
 ])("the bytes of %j", (body, hex) => {
