@@ -123,7 +123,6 @@ export const V1_DOORS: Readonly<Record<string, Door>> = {
   "PUT /v1/queues/{name}": { right: "keys", token: "queues:*:manage" },
   "GET /v1/queues/{name}/messages": { right: "keys", token: "queues:*:read" },
   "GET /v1/queues/{name}/messages/{id}": { right: "keys", token: "queues:*:read" },
-  "GET /v1/queues/{name}/messages/{id}": { right: "keys", token: "queues:*:read" },
   "GET /v1/queues/{name}/flight": { right: "keys", token: "queues:*:read" },
   "GET /v1/queues/{name}/dead": { right: "keys", token: "queues:*:read" },
   "POST /v1/queues/{name}/dead/redrive": { right: "keys", token: "queues:*:manage" },

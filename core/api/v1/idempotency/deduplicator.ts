@@ -50,7 +50,8 @@ export class Deduplicator {
   #runRecipe(call: CheckedCall, sender: Caller, key: string): Eventually<ApiReply> {
     const { repeat, recordsReply, replay } = call.operation;
     if (this.#services.member.store.auth.enabled && nameOf(sender) === "") throw errUserEmpty(); // a claim is a write
-    if ((repeat === "note" || repeat === "decision") && !isRequestId(key)) return this.#runWithDedupKey(call, sender, key, recordsReply === "always");
+    if ((repeat === "note" || repeat === "decision") && !isRequestId(key))
+      return this.#runWithDedupKey(call, sender, key, recordsReply === "always");
     if (repeat === "note" && replay === undefined && recordsReply !== undefined) return this.#runWithDedupKey(call, sender, key, true);
     return andThen(replySession(call, sender, key), (session) =>
       this.#repeatedRequests.handle(prepareDelivery(call, session), replay !== undefined),
