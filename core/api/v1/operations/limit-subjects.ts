@@ -2,11 +2,10 @@
 import * as z from "zod";
 import { checkRead } from "../../../access/authorised-member.ts";
 import { errBadField, errPermissionDenied } from "../../../errors.ts";
-import { rateOf } from "../../../recipes/counters/rule.ts";
 import { resetLimit, subjectKey } from "../../../recipes/counters/limit.ts";
 import { oneKey } from "../../../recipes/requests.ts";
 import { timestampMs } from "../../../recipes/timestamps.ts";
-import type { Rate } from "../../../store/counters/gcra.ts";
+import { type Rate, checkRate } from "../../../store/counters/gcra.ts";
 import { ruleKeyOf } from "../../../store/counters/limit-usage.ts";
 import { prefixOf } from "../../../recipes/names.ts";
 import { manages } from "../framework/callers.ts";
@@ -77,7 +76,7 @@ export const limitSubjectOperations = [read, reset] as const;
 
 /** The rule in a query; null if it has none. @throws QuorateError badField */
 export function rateInQuery({ limit, per, burst }: Partial<Record<"limit" | "per" | "burst", number | undefined>>): Rate | null {
-  if (limit !== undefined && per !== undefined) return rateOf({ limit, per: withUnit(per), burst });
+  if (limit !== undefined && per !== undefined) return checkRate({ limit, perMs: per, burst: burst ?? limit }, withUnit(per));
   if ((limit ?? per ?? burst) === undefined) return null;
   const missing = limit === undefined ? "limit" : "per";
   throw errBadField(missing, `${missing}: is required for a rule in the query`);
