@@ -32,7 +32,7 @@ function createProposals({ leading = true, cost = 0 } = {}) {
   const log: Command[] = [];
   const state = { appliedIndex: 0, nowMs: 0 };
   const stub = () => vi.fn<(...args: unknown[]) => unknown>();
-  const checks = { stopped: stub(), cost: stub(), watchers: stub(), lease: stub(), auth: stub(), quota: stub().mockReturnValue([]) };
+  const checks = { stopped: stub(), cost: stub(), watchers: stub(), lease: stub(), auth: stub(), quota: stub().mockReturnValue(true) };
   const keyspace = {
     store: { cost: { check: checks.cost, admitForWatchers: checks.watchers, estimate: () => cost, prepare: () => [] } },
     lessor: { admit: checks.lease, proposed: stub() },
@@ -144,13 +144,6 @@ describe("on the leader", () => {
     expect([await local(), await forwarded()]).toEqual(["pending", "pending"]);
     apply(1);
     expect([await local(), await forwarded()]).toEqual(["noSpace", "noSpace"]);
-  });
-
-  test("an alarm that is lifted for one command is raised again after it", () => {
-    const { log, checks, start } = createProposals();
-    checks.quota.mockReturnValue([{ memberId: "1", alarm: "nospace" }]);
-    start();
-    expect(log).toMatchObject([{ action: "deactivate" }, BODY, { action: "activate" }]);
   });
 
   test.each([

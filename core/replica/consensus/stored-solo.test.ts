@@ -6,6 +6,7 @@ import { rangeOf } from "../../../test/support/contracts/version-store-port.ts";
 import { type SqliteStorage, sqliteStorage } from "../../../test/support/workers/sqlite-storage.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { deleteOp, oneKey, putOp, txnOf } from "../../recipes/requests.ts";
+import { MINIMUM_STATE_VERSION } from "../../store/state-machine-version.ts";
 import { Replica } from "../replica.ts";
 import { StoredSolo } from "./stored-solo.ts";
 
@@ -91,6 +92,7 @@ describe("StoredSolo", () => {
   test("callers and watchers are notified only after a command is durable, and further ones share the next batch", async () => {
     const one = new Sleeper();
     const replica = await one.wake();
+    await replica.propose({ kind: "rules", rules: MINIMUM_STATE_VERSION });
     one.held = [];
     const notified: string[] = [];
     const seen = one.watch();
@@ -229,6 +231,7 @@ describe("StoredSolo", () => {
   test("stop() waits for the sync in progress", async () => {
     const one = new Sleeper();
     const replica = await one.wake();
+    await replica.propose({ kind: "rules", rules: MINIMUM_STATE_VERSION });
     one.held = [];
     const outcome = replica.propose(put("a"));
     await settle();
