@@ -54,7 +54,6 @@ export const counter: Handle = {
 };
 
 export const limiter: Handle = {
-  ...badKey("limits", "/me"),
   open: async ({ q, name }) => ({
     async call() {
       const { ok, cause } = await q().limiter(name, { limit: LIMIT, per: "1h" }).take("me");

@@ -25,7 +25,7 @@ export function checkOutageLines(world: World, programs: readonly Program[], { o
   const check = (lines: readonly LogLine[]): string | undefined => {
     if (outage === undefined) return lines[0] && `logs without an outage: ${lines[0].text}`;
     if (outage === "brief" && lines.length === 0) return undefined;
-    if (levelsOf(lines) !== "warn,info") return `logs [${levelsOf(lines)}] for one outage`;
+    if (levelsOf(lines) !== "warn,info") return `logs [${levelsOf(lines)}] for one outage: ${lines.map(({ text }) => text).join(" / ")}`;
     const [first, last] = lines as [LogLine, LogLine];
     const delayMs = first.atMs - period.beganMs;
     if (delayMs < 0 || delayMs > NAMED_WITHIN_MS) return `names the outage after ${Math.ceil(delayMs / 1_000)} s`;

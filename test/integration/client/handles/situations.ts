@@ -71,8 +71,17 @@ export const SITUATIONS = {
     end: ({ network }) => (network.links.fault = () => "none"),
     outage: "broken",
   },
-  /** The store keeps running. It renews the lease of a wait for as long as that request lasts. */
-  silent: { ...USUAL, begin: ({ network }) => network.links.partition(), end: ({ network }) => network.reset(), outage: "silent" },
+  /**
+   * The store keeps running. It renews the lease of a wait for as long as that request lasts.
+   * It begins after the first probe of a waiting call, because a process that has never had a response logs each new cause.
+   */
+  silent: {
+    ...USUAL,
+    afterMs: 6_500,
+    begin: ({ network }) => network.links.partition(),
+    end: ({ network }) => network.reset(),
+    outage: "silent",
+  },
   wrongToken: { ...REFUSED, begin: (world) => (world.token = "wrong") },
   noGrant: { ...REFUSED, begin: async (world) => (world.token = await attenuate(world.validToken, { allow: ["kv:other:read"] })) },
   tokenExpires: { ...EXPIRING, changesEarly: true, background: ["warn"] },

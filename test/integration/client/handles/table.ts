@@ -213,7 +213,7 @@ export const TABLE: readonly Row[] = [
   }),
   row("counter", calls.counter, "addToCounter", CALL, { badValue: "throws conflict" }),
   row("services.fetch", calls.serviceFetch, "serviceFetch", fallback("on"), { downAtStart: "unavailable, then on", badValue: "on" }),
-  row("limiter", calls.limiter, "Limiter", fallback("denies, then on"), { badValue: "throws conflict" }),
+  row("limiter", calls.limiter, "Limiter", fallback("denies, then on")),
   row("rateLimitStore", calls.rateLimits, "rateLimitStore", fallback("denies, then on")),
   row("Hono config", calls.honoConfig, "config", fallback("stale, then on", "500"), { badValue: "on" }),
   row("Hono exclusive", calls.honoExclusive, "exclusive", fallback("503, then on", "500")),

@@ -32,7 +32,8 @@ describe("a locked update", () => {
     const before = entries(cluster);
     const clients = [0, 1, 2, 1, 2].map((member) => cluster.client((deliver) => (requests++, deliver(member))));
     expect(new Set(await Promise.all(clients.map((one) => increment(one))))).toEqual(new Set([1, 2, 3, 4, 5]));
-    expect([requests, entries(cluster) - before, leases(cluster)]).toEqual([10, 10, []]);
+    // All three members find the lock free at the same time, and the tries of two of them fail.
+    expect([requests, entries(cluster) - before, leases(cluster)]).toEqual([10, 10 + 2, []]);
     expect(await q.queue("jobs").take({ max: 9 })).toHaveLength(5);
   });
 
