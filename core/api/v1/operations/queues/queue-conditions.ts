@@ -1,7 +1,9 @@
 /** Operations for the condition of a queue: see core/recipes/queues/queue-gate.ts. */
 import * as z from "zod";
 import { type Gate, gateAsSet, readGate, removeGate, setGate } from "../../../../recipes/queues/queue-gate.ts";
-import { errAbsent } from "../../../../errors.ts";
+import { errAbsent, errPermissionDenied } from "../../../../errors.ts";
+import { queueKey } from "../../../../recipes/queues/queue-keys.ts";
+import { manages } from "../../framework/callers.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { operation } from "../../framework/operation.ts";
 import { empty, json } from "../../framework/reply.ts";
@@ -65,7 +67,12 @@ const setCondition = operation("PUT", `${PATH}/condition`, () => ({
   body: gateIn,
   replies: { 200: { description: "The condition is set.", schema: gateOut } },
   replay: async ({ params: { name }, body, context }) => json(200, await gateAsSet(context, name, body)),
-  handle: async ({ params: { name }, body, context }) => json(200, await setGate(context, name, body satisfies Gate)),
+  handle: async (call) => {
+    const { params, body, context } = call;
+    // Producers and consumers may write the same keys, because they open the condition.
+    if (!(await manages(call, queueKey(params.name, "")))) throw errPermissionDenied();
+    return json(200, await setGate(context, params.name, body satisfies Gate));
+  },
 }));
 
 const removeCondition = operation("DELETE", `${PATH}/condition`, () => ({
