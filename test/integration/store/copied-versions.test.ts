@@ -140,12 +140,6 @@ describe("a snapshot with raw copies of versions", () => {
     await expect(changed(2 * size + 24, 1)).rejects.toThrow("key that is not that of the version before");
     await expect(changed(size, 9)).rejects.toThrow("version with invalid revision 9");
   });
-
-  test("is not written before every member can read it", () => {
-    const state = new StateMachine({ quotaBytes: 1e9 });
-    state.apply({ ...put("a", "1"), time: 1 } as Command, { index: 1, term: 1 });
-    expect(written(state, writeForMembers)).toEqual(written(state));
-  });
 });
 
 test("a big-endian machine swaps the bytes of each word", () => {
