@@ -5,7 +5,7 @@
 import { type Bytes, ascii } from "../../../bytes/bytes.ts";
 import { type QuorateError, errContended, errWaitCanceled, isQuorateError, isReason } from "../../../errors.ts";
 import { notDeleted, notWrittenAfter } from "../../../recipes/counters/counter-shards.ts";
-import { withPermit } from "../../../recipes/permits.ts";
+import { withClusterPermit } from "../../../recipes/permits.ts";
 import { extrasOp, modifiedAt, oneKey, putOp, readOf, txnOf } from "../../../recipes/requests.ts";
 import { sharedLeaseFor, withSharedLease } from "../../../recipes/session/shared-lease.ts";
 import { timestampMs } from "../../../recipes/timestamps.ts";
@@ -58,7 +58,7 @@ const CONTENDED_RETRY_MS = 100;
 export function compareAndSwap(delivery: HeldDelivery): Promise<ApiReply | undefined> {
   const { member, request, services } = delivery.call;
   const { store } = services.member;
-  return withPermit(services.host, `write ${delivery.command.key}`, async () => {
+  return withClusterPermit(services.host, `write ${delivery.command.key}`, async () => {
     // Under overload, the queue would otherwise consist of requests that have timed out.
     if (request.isGone?.() === true) throw errWaitCanceled();
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
