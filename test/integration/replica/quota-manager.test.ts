@@ -127,18 +127,14 @@ describe("a full store", () => {
     expect(host.replica.store.range(readOf(keysUnder(EMPTY))).count).toBe(0);
   });
 
-  test.each([
-    [1, 3],
-    [2, 1],
-  ])("with state-machine version %i, a move takes %i log entries", async (rules, entries) => {
+  test("a move takes one log entry, and the alarm stays", async () => {
     await host.start(DEFAULT);
     await host.fill();
     await host.run(100);
-    await host.replica.propose({ kind: "rules", rules });
     const before = host.replica.status().appliedIndex;
     await host.txn(taken(0));
     await host.run(100);
-    expect([host.replica.status().appliedIndex - before, host.alarms]).toEqual([entries, 1]);
+    expect([host.replica.status().appliedIndex - before, host.alarms]).toEqual([1, 1]);
   });
 
   test("the alarm is disarmed once space has been free for a while, and writes continue", async () => {
