@@ -43,6 +43,13 @@ const SESSION_MS = 3_600_000;
 const SINGLE = "once ";
 /** From this state-machine version on, revisions record their author. */
 const AUTHOR_STATE_VERSION = 4;
+/** What a key counts towards the quota in addition to its text. */
+const KEY_OVERHEAD_BYTES = 128;
+/** How much a full store lets a move add: if it deletes keys, and if it only changes existing ones. */
+const MOVE_MARGIN_BYTES = 4_096;
+const CHANGE_MARGIN_BYTES = 1_024;
+/** Length of the number in an appended key. */
+const APPENDED_DIGITS = 20;
 
 /** What the store knows about the origin of a revision. */
 export interface ModelOrigin {
@@ -132,7 +139,7 @@ export class Model {
   }
 
   #once(command: CommandBody, term: number): ModelOutcome {
-    if (this.#fullOf.size > 0 && adds(command)) return this.#refused("noSpace");
+    if (this.#fullOf.size > 0 && adds(command) && !this.#isMove(command)) return this.#refused("noSpace");
     switch (command.kind) {
       case "put":
       case "append":
@@ -177,12 +184,26 @@ export class Model {
       case "hashMark":
       case "hashVerify":
         return this.#done();
-      case "rules": // apart from authors, they only differ on full disks, which no run combines with an upgrade
+      case "rules":
         this.#rules = Math.max(this.#rules, command.rules);
         return this.#done();
       default:
         throw new Error(`the model does not support the command ${command.kind}`);
     }
+  }
+
+  /** Whether a full store accepts a command, because it deletes about as much as it writes. */
+  #isMove(command: CommandBody): boolean {
+    if (command.kind !== "txn" || !writesOnlyWithDeletions(command)) return false;
+    let [written, deleted, creates] = [0, 0, false];
+    for (const one of this.#plan(command).operations) {
+      if (one.op === "delete") for (const kv of this.#state.range(one.key, one.end === "" ? undefined : one.end)) deleted += bytesOf(kv);
+      if (one.op === "append") written += bytesOf({ key: one.prefix + one.suffix, value: one.value }) + APPENDED_DIGITS;
+      const old = one.op === "put" ? this.#state.get(one.key) : undefined;
+      if (one.op === "put") written += bytesOf(one.ignoreValue ? (old ?? { ...one, value: "" }) : one) - (old ? bytesOf(old) : 0);
+      creates ||= adding(one) && old === undefined;
+    }
+    return (!creates && written <= CHANGE_MARGIN_BYTES) || (deleted > 0 && written - deleted <= MOVE_MARGIN_BYTES);
   }
 
   /** The operations that a transaction selects, also those of transactions within it. All comparisons see the state before it. */
@@ -281,6 +302,19 @@ function adds(command: CommandBody): boolean {
 function adding(operation: Operation): boolean {
   if (operation.op === "txn") return [...operation.success, ...operation.failure].some(adding);
   return operation.op === "put" || operation.op === "append";
+}
+
+/** Whether each branch that writes also deletes, whatever the state is. */
+function writesOnlyWithDeletions({ success, failure }: TxnRequest): boolean {
+  return [success, failure].every(
+    (branch) =>
+      branch.every((one) => one.op !== "txn" || writesOnlyWithDeletions(one)) &&
+      (branch.some(({ op }) => op === "delete") || branch.every(({ op }) => op !== "put" && op !== "append")),
+  );
+}
+
+function bytesOf({ key, value }: { readonly key: string; readonly value: string }): number {
+  return key.length + value.length + KEY_OVERHEAD_BYTES;
 }
 
 function singleOf(operation: Operation): SingleRequest {
