@@ -3,7 +3,7 @@ import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type Duration, type Hold, queueForLock, releaseLock, resumeLock } from "../tiny.ts";
 import { withGrant } from "../operations/prefix-grant.ts";
 import { checkCommitted, trackTxns } from "../operations/uncommitted.ts";
-import { cleanUp } from "../../core/recipes/clean-up.ts";
+import { awaitCleanUp, cleanUp } from "../../core/recipes/clean-up.ts";
 import { milliseconds, withUnit } from "../../core/recipes/durations.ts";
 import { cacheKey } from "../cached/cache-key.ts";
 import type { HttpStore } from "../transport/http-store.ts";
@@ -86,7 +86,8 @@ export function exclusive(
     if (hold === undefined) return next();
     c.set("hold", hold);
     let releasing: Promise<void> | undefined;
-    const release = (): Promise<void> => (releasing ??= cleanUp(q, hold.release(), storeTimeoutMs(options)));
+    // Not left to `waitUntil`: for a short handler, only the release shows whether it has kept the lock.
+    const release = (): Promise<void> => (releasing ??= awaitCleanUp(q, hold.release(), storeTimeoutMs(options)));
     try {
       hold.deferWatch();
       trackTxns(hold);

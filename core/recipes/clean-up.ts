@@ -19,10 +19,16 @@ export const CLEAN_UP: QueuedCallOptions = { lane: "release", isCleanUp: true };
  * what could not be removed expires with its TTL.
  * @param timeoutMs after this time, the work continues in the background
  */
-export async function cleanUp({ host }: RecipeContext, work: Promise<unknown>, timeoutMs = CLEAN_UP_MS): Promise<void> {
+export async function cleanUp(context: RecipeContext, work: Promise<unknown>, timeoutMs = CLEAN_UP_MS): Promise<void> {
+  if (context.host.carriesOn) context.host.background(work.catch(() => {}));
+  else await awaitCleanUp(context, work, timeoutMs);
+}
+
+/** Like `cleanUp`, but waits on every host. For work whose outcome the caller reports. */
+export async function awaitCleanUp({ host }: RecipeContext, work: Promise<unknown>, timeoutMs: number): Promise<void> {
   const settled = work.catch(() => {});
   host.background(settled);
-  if (!host.carriesOn) await within(host, [], timeoutMs, (signal) => unlessAborted(settled, signal)).catch(() => {});
+  await within(host, [], timeoutMs, (signal) => unlessAborted(settled, signal)).catch(() => {});
 }
 
 /**

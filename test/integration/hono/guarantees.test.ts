@@ -261,14 +261,11 @@ describe("exclusive", () => {
     expect([reply.status, locks()]).toEqual([423, 1]);
   });
 
-  test("leaves the release to waitUntil", async () => {
-    const pending: Promise<unknown>[] = [];
-    const { q, network } = store.client({ waitUntil: (work) => void pending.push(work) });
+  test("fails a short request whose lock was taken away, also with waitUntil", async () => {
+    const { q, network } = store.client({ waitUntil: () => {} });
     network.latencyMs = () => 20;
-    await store.run(send(new Hono().get("/", exclusive(q, "one"), (c) => c.text("done"))));
-    expect(locks()).toBe(1);
-    await store.run(Promise.all(pending));
-    expect(locks()).toBe(0);
+    const app = new Hono().get("/", exclusive(q, "one"), async (c) => (await client.q.breakLock("one"), c.text("done")));
+    expect((await store.run(send(app))).status).toBe(500);
   });
 });
 
