@@ -60,6 +60,8 @@ type Send = (waitMs: number, isLast: boolean, signal: AbortSignal | undefined) =
 
 /** Per second of TTL: the age beyond which a grant could expire before its first renewal. */
 const LATE_MS = 400;
+/** The store measures a wait with its own clock. As for a TTL, that of this process may be slower by a tenth. */
+const CLOCK_RATE_MIN = 0.9;
 /** Per second of TTL: the health-check interval. The member renews a waiter's lease, so failover must happen before that expires. */
 const CHECK_MS = 200;
 /** Longest wait of a request behind a load balancer. If its member vanishes, it times out before a lease with the default TTL expires. */
@@ -228,7 +230,7 @@ async function untilGranted<Held extends Hold>(
     let response = await send(waitMs, isLast, signal);
     const nowMs = context.host.monotonicMs();
     // The response is late or replayed. Another request renews the lease.
-    if (!shared && "fence" in response && nowMs - sentMs - response.waitedMs > response.ttl * LATE_MS) {
+    if (!shared && "fence" in response && nowMs - sentMs - response.waitedMs * CLOCK_RATE_MIN > response.ttl * LATE_MS) {
       sentMs = nowMs;
       response = await send(0, false, signal);
     }
@@ -237,7 +239,7 @@ async function untilGranted<Held extends Hold>(
       return undefined;
     }
     const { lease, key, fence, guard, ttl, waitedMs } = response;
-    const session = shared ?? Session.renewedAt(context, { lease, ttlSeconds: ttl }, sentMs + waitedMs);
+    const session = shared ?? Session.renewedAt(context, { lease, ttlSeconds: ttl }, sentMs + waitedMs * CLOCK_RATE_MIN);
     if (!shared) session.mayBeShared = mayBeShared;
     session.check();
     return held(
