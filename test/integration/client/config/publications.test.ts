@@ -178,7 +178,7 @@ test("whoever may write a value gets a record, which only readers of the whole c
     return { token: "", handler };
   });
   const send = (user: string, method: string, path: string, body?: unknown): Promise<Response> => {
-    const init = { method, headers: signIn(user), ...(body !== undefined && { body: JSON.stringify(body) }) };
+    const init = { method, headers: user === "" ? {} : signIn(user), ...(body !== undefined && { body: JSON.stringify(body) }) };
     return store.run(store.client().network.fetch(base + path, init));
   };
   const statusOf = async (...request: Parameters<typeof send>): Promise<number> => (await send(...request)).status;
@@ -188,7 +188,11 @@ test("whoever may write a value gets a record, which only readers of the whole c
   expect(listed).toMatchObject({ publications: ["publisher", "narrow"].map((user) => ({ by: { user }, kept: true })) });
   const stored = store.keys(RECORDS);
   const record = `/v1/kv/${Object.keys(stored)[0]}`;
+  const issued = await send("root", "POST", "/v1/tokens", { allow: [`kv:${direct("*")}:read,write`], ttl: "1h" });
+  const { token: forValues } = (await store.run(issued.json())) as { token: string };
   const refused = [
+    await statusOf("", "POST", `/v1/config/app/.history/erase?token=${forValues}`),
+    await statusOf("", "POST", `/v1/config/app/rollback?token=${forValues}`, {}),
     await statusOf("narrow", "GET", "/v1/config/app/.history"),
     await statusOf("narrow", "GET", record),
     await statusOf("reader", "PUT", "/v1/config/app/a", 1),

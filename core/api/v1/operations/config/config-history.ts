@@ -1,6 +1,6 @@
 /** Operations for the last publications of a configuration: see core/recipes/config/publications.ts. */
 import * as z from "zod";
-import { checkAccess } from "../../../../access/authorised-member.ts";
+import { checkAccess, checkRead } from "../../../../access/authorised-member.ts";
 import { RequestCredentials } from "../../framework/request-credentials.ts";
 import { addressOf } from "../../../../access/authored-member.ts";
 import { contextAs } from "../../../../leader/runner-context.ts";
@@ -129,14 +129,22 @@ const list = operation("GET", "/v1/config/{name}/.history", () => ({
   },
 }));
 
+/** A permission for the keys of the values does not include the records. @throws QuorateError permissionDenied */
+export async function checkSeesRecords({ member, services, caller }: Call, name: string): Promise<void> {
+  await member.readBarrier(); // the role may just have been granted
+  checkRead(services.member.store.auth, caller, keysUnder(publicationsPrefix(name)));
+}
+
 const erase = operation("POST", "/v1/config/{name}/.history/erase", () => ({
   group: GROUPS.config,
   summary: "Erases the publications that a configuration keeps. Its current values stay.",
   description: "Earlier values remain in the store's history until that is compacted up to `revision`.",
   params,
   replies: { 200: { description: "The publications are erased.", schema: z.object({ revision: z.int() }) } },
-  handle: async ({ params: { name }, member, services, caller, context, signal }) => {
-    await member.readBarrier(); // the role may just have been granted
+  handle: async (call) => {
+    const { params, services, caller, context, signal } = call;
+    const { name } = params;
+    await checkSeesRecords(call, name);
     // Every publisher may delete records, to make room for its own. Only `manage` may write all keys of a configuration.
     checkAccess(services.member.store.auth, caller, "put", keysUnder(configPrefix(name)));
     const deletion = txnOf([], [deleteOp(keysUnder(publicationsPrefix(name))), ...recordOps(context)]);

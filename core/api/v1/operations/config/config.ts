@@ -21,7 +21,7 @@ import { sharedStore } from "../../../../recipes/registry/parsed-store.ts";
 import { inSlices } from "../../../../flow/steps.ts";
 import { type Rollout, acknowledgeConfig, configRollout, isRolledOut, whenRolledOut } from "../../../../recipes/config/rollout.ts";
 import { ENTRY_BYTES, snapshotToJson, valuesToSet } from "./config-json.ts";
-import { configHistoryOperations, keeperOf, listPublications } from "./config-history.ts";
+import { checkSeesRecords, configHistoryOperations, keeperOf, listPublications } from "./config-history.ts";
 import { configEvents, newestConfigEvents } from "./config-streams.ts";
 import { WatchProgress, progressReports } from "../watch-progress.ts";
 import { lastChange } from "./last-change.ts";
@@ -307,7 +307,10 @@ const rollBack = operation("POST", "/v1/config/{name}/rollback", () => ({
     const { headers, body, context, signal, services } = call;
     const { name } = call.params;
     const options = { idempotencyKey: headers["idempotency-key"], ifRevisions: body.if, keeper: keeperOf(call), signal };
-    const lastPublication = async (): Promise<number> => (await listPublications(call, name)).publications[0]?.revision ?? 0;
+    const lastPublication = async (): Promise<number> => {
+      await checkSeesRecords(call, name); // without them, the last publication may be unknown
+      return (await listPublications(call, name)).publications[0]?.revision ?? 0;
+    };
     const { revision, changed } = await withSchemaCheck(services.schemas, (check) =>
       rollBackConfig(context, name, body.to ?? lastPublication, { ...options, check }),
     );
