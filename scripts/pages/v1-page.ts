@@ -61,7 +61,7 @@ The statuses of its replies come last, each with an example of the body. In the 
 - **Revisions:** the response header \`Quorate-Revision\` is the revision of the state that was read, and \`Quorate-Time\` is the store's clock, which never goes back: subtract \`Quorate-Time-Ahead\`, if present, for the time of day. A request with \`Quorate-Min-Revision\` gets status 503 rather than an older state.
 - **Failover:** a member that has had no leader for 3 seconds refuses requests that need one at once, with status 503. The response header \`Quorate-Failover\` means that the store has several members, each of which recognizes a repeated \`Idempotency-Key\`.
 - **Restarts:** a server that stops answers long polls with status 503. The response header \`Quorate-Repeats\` means that a single server recognizes a repeated \`Idempotency-Key\` also after a restart.
-- **Transactions:** a comparison has the form \`{"key":"a","target":"modRevision","is":"equal","than":17}\`. With only \`key\`, it requires that the key exists. The operations are \`get\`, \`put\`, \`append\`, \`delete\` and \`txn\`, as in \`{"op":"put","key":"a","value":"1"}\`.
+- **Transactions:** a comparison has the form \`{"key":"a","target":"modRevision","is":"equal","than":17}\`. With only \`key\`, it requires that the key exists. The operations are \`get\`, \`put\`, \`append\`, \`delete\`, \`txn\`, \`enqueue\` and \`publish\`, as in \`{"op":"put","key":"a","value":"1"}\`. The last two have \`queue\` or \`topic\` in place of \`key\`.
 - **Binary data** in JSON is written as \`{"base64":"…"}\`.
 - **Lists and objects** in a body can have at most 10,000 entries, except within values and messages.
 
