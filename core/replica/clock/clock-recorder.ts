@@ -14,6 +14,8 @@ const ERROR_MS_MAX = 250;
 const CORRECTIONS_MAX = 64;
 /** After a refusal, as by a full store. */
 const RETRY_MS = 5_000;
+/** How soon a machine that has booted with a wrong clock is expected to have corrected it. */
+const BOOT_MS = 600_000;
 
 /** Belongs to one term of a leader. */
 export class ClockRecorder {
@@ -22,6 +24,10 @@ export class ClockRecorder {
   #pending: ClockCorrections | undefined;
   /** The last step forward that has not been undone, and has not undone a step back. */
   #forwardMs = 0;
+  /** The last step and the list before it, if that step has changed earlier corrections. It may itself prove to be the error. */
+  #revised: { readonly stepMs: number; readonly list: ClockCorrections } | undefined;
+  /** The first timestamp that was observed. */
+  #sinceLogMs = Infinity;
   /** On the monotonic clock; Infinity during a write. */
   #writeAt = -Infinity;
 
@@ -36,15 +42,12 @@ export class ClockRecorder {
   observe({ timeMs, logMs }: Pick<ClockCorrection, "timeMs" | "logMs">, stepMs: number): void {
     const before = this.#pending ?? this.#options.stored();
     let list = before;
-    if (stepMs > ERROR_MS_MAX) {
-      // If the step back was the error, the timestamps were right all along.
-      const at = list.findLastIndex((one) => one.stepMs < 0);
-      const back = list[at];
-      const isInEffect = back !== undefined && timeMs - stepMs < back.timeMs + 10 * (back.logMs - back.timeMs);
-      const isUndone = isInEffect && back.isFinal !== true && cancel(stepMs, back.stepMs);
-      if (isUndone) list = list.slice(0, at);
-      this.#forwardMs = isUndone ? 0 : stepMs;
+    if (Math.abs(stepMs) > ERROR_MS_MAX) {
+      list = this.#revise(before, timeMs - stepMs, stepMs);
+      this.#revised = list === before ? undefined : { stepMs, list: before };
+      if (stepMs > 0) this.#forwardMs = list === before ? stepMs : 0;
     }
+    this.#sinceLogMs = Math.min(this.#sinceLogMs, logMs);
     const errorMs = timeMs - timeOfDay(list, logMs);
     if (Math.abs(errorMs) > ERROR_MS_MAX) {
       const isFinal = errorMs < 0 && cancel(this.#forwardMs, errorMs);
@@ -52,6 +55,18 @@ export class ClockRecorder {
       list = [...earlier, { logMs, timeMs, stepMs: errorMs, ...(isFinal && { isFinal }) }];
     }
     if (list !== before) this.#pending = list;
+  }
+
+  /** Returns the list without the effect of the step that this one undoes, if any. @param fromMs the time of day before the step */
+  #revise(list: ClockCorrections, fromMs: number, stepMs: number): ClockCorrections {
+    const revised = this.#revised;
+    if (revised !== undefined && (cancel(stepMs, revised.stepMs) || cancel(revised.stepMs, stepMs))) return revised.list;
+    const at = list.findLastIndex((one) => one.stepMs < 0);
+    const back = list[at];
+    if (back === undefined || back.isFinal === true || fromMs >= back.timeMs + 10 * (back.logMs - back.timeMs)) return list;
+    // If the step back was the error, the timestamps were right all along. One at a start is smaller than the error by the outage.
+    const mayBeOfBoot = back.logMs >= this.#sinceLogMs && fromMs - back.timeMs < BOOT_MS;
+    return cancel(stepMs, back.stepMs) || (mayBeOfBoot && stepMs > -back.stepMs) ? list.slice(0, at) : list;
   }
 
   /** Stores the list if it has changed. @param now on the monotonic clock */

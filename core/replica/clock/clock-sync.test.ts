@@ -1,24 +1,33 @@
 import { describe, expect, test } from "vitest";
+import { type ClockCorrections, parseCorrections, timeOfDay } from "../../store/clock-corrections.ts";
 import { ClockSync } from "./clock-sync.ts";
 
-const DAY = 86_400_000;
+const HOUR = 3_600_000;
+const DAY = 24 * HOUR;
 const NOON = 1_000 * DAY;
 
 /** A new leader whose wall clock shows noon. */
 function leader() {
-  const state = { clockMs: 0, clockCorrections: [], isCaughtUp: false, elapsedMs: 0 };
+  const state = { clockMs: 0, clockCorrections: [] as ClockCorrections, isCaughtUp: false, elapsedMs: 0, wrongMs: 0 };
   const time = new ClockSync({
-    clock: { wallMs: () => NOON + state.elapsedMs, monotonicMs: () => state.elapsedMs },
+    clock: { wallMs: () => NOON + state.elapsedMs + state.wrongMs, monotonicMs: () => state.elapsedMs },
     isClockRight: false,
     store: state,
     leaderTerm: () => 2,
     isCaughtUp: () => state.isCaughtUp,
     memberCount: () => 1,
-    write: () => Promise.resolve(),
+    write: async (value) => void (state.clockCorrections = parseCorrections(value)),
     callLeader: () => Promise.resolve(),
     onNotice: () => {},
   });
-  return { state, time };
+  /** Runs for three seconds with a wall clock that is wrong by this much. */
+  const runWith = async (wrongMs: number): Promise<void> => {
+    Object.assign(state, { wrongMs, isCaughtUp: true });
+    time.tick();
+    await Promise.resolve();
+    state.elapsedMs += 3_000;
+  };
+  return { state, time, runWith };
 }
 
 describe("ClockSync", () => {
@@ -46,5 +55,20 @@ describe("ClockSync", () => {
     const { state, time } = leader();
     Object.assign(state, { clockMs, isCaughtUp: true });
     expect(time.now()).toBe(NOON);
+  });
+
+  test("changes keep their dates if the machine boots with a slow clock after an outage", async () => {
+    const { state, runWith } = leader();
+    const changedAt = (state.clockMs = NOON - HOUR / 3);
+    for (const wrongMs of [-HOUR, 0]) await runWith(wrongMs);
+    expect(timeOfDay(state.clockCorrections, changedAt)).toBe(changedAt);
+  });
+
+  test.each([HOUR, DAY])("a change after a correction keeps its date if the clock is ahead again, by %i ms", async (againMs) => {
+    const { state, time, runWith } = leader();
+    for (const wrongMs of [HOUR, 0]) await runWith(wrongMs);
+    const [timestamp, date] = [time.logMs(), time.now()];
+    for (const wrongMs of [0, againMs, 0, againMs, 0]) await runWith(wrongMs);
+    expect(timeOfDay(state.clockCorrections, timestamp)).toBe(date);
   });
 });
