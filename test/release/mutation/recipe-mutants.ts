@@ -30,7 +30,7 @@ export const RECIPE_BUGS: readonly Mutant[] = [
     id: "token-keeps-old-revocations",
     what: "a token that has been used does not notice its revocation",
     edits: [{ file: "core/access/revoked-tokens.ts", find: " || known.version !== version", replace: "" }],
-    detectedBy: { file: "test/integration/v1/missed-revocations.test.ts", name: "was revoked by itself" },
+    detectedBy: { file: "test/integration/v1/missed-revocations.test.ts", name: "a derived token that was revoked" },
   },
   {
     id: "verified-token-serves-any-request",

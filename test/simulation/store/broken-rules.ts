@@ -138,8 +138,8 @@ export const BROKEN_RULES: readonly BrokenRule[] = [
   {
     says: "is read after it was released",
     file: SNAPSHOTS,
-    find: "frozen.push(versions);",
-    replace: "frozen.push(versions);\n    versions.release();",
+    find: "frozen.push(versions, subjects);",
+    replace: "frozen.push(versions, subjects);\n    versions.release();",
   },
   { says: "seem to be by", file: "core/store/mvcc/authors.ts", find: "this.#end = end;", replace: "this.#end = end - 1;" },
   {

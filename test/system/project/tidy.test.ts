@@ -108,7 +108,7 @@ describe("sources of the product", () => {
   });
 
   test("leave the layout of queue keys to queue-keys.ts", () => {
-    const layout = /["`}^]\/?[idfxgn]\\?\/|\[[idfx]{2,}\]\\\/|"\/?(cfg|condition|len)"/;
+    const layout = /["`}^]\/?[idfxgn]\\?\/|\[[idfx]{2,}\]\\\/|"\/?(cfg|len)"|"\/condition"/;
     const sources = [...product, ...files.filter(({ path }) => /^console\/.*(?<!\.test)\.tsx?$/.test(path))];
     // The store imports the table of permissions, which therefore imports no recipe.
     const allowed = ["core/recipes/queues/queue-keys.ts", "core/tokens/verbs.ts"];

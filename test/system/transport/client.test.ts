@@ -428,10 +428,10 @@ describe("connect()", () => {
     expect(sent).toEqual([null]);
   });
 
-  test("operations that need append are refused for etcd, and send no write", async () => {
+  test("operations that need append are refused for etcd, and send nothing", async () => {
     const asked: string[] = [];
     const fetch = async (url: string): Promise<Response> => {
-      asked.push(new URL(url).pathname.slice(0, "/v1/".length));
+      asked.push(url);
       return new Response("404 page not found\n", { status: 404 });
     };
     const q = connect({ url: "http://x", wire: etcdWire(), fetch });
@@ -445,23 +445,7 @@ describe("connect()", () => {
       () => q.topic("a").publish("1"),
     ];
     for (const operation of operations) await expect(operation()).rejects.toMatchObject({ reason: "unsupported" });
-    expect(new Set(asked)).toEqual(new Set(["/v1/"]));
-  });
-
-  test("over etcd's protocol, extensions still work with this server, because it serves both APIs", async () => {
-    const q = connect({ ...server.client, wire: etcdWire() });
-    const queue = q.queue("mixed");
-    await queue.put("1");
-    const [message] = await queue.take();
-    expect(message?.value).toBe("1");
-    await message?.ack();
-    expect(await queue.take()).toEqual([]);
-    const permit = await q.semaphore("mixed", 1).acquire();
-    expect(await q.semaphore("mixed", 1).tryAcquire()).toBeNull();
-    await expect(q.semaphore("mixed", 2).acquire()).rejects.toMatchObject({ reason: "conflict" });
-    await permit.release();
-    await (await q.rwlock("mixed").write()).release();
-    expect((await q.rwlock("mixed").state()).holders).toEqual([]);
+    expect(asked).toEqual([]);
   });
 
   test("a wire of another protocol is refused", () => {

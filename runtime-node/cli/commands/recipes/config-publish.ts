@@ -33,6 +33,7 @@ type. In a .env file, a value in quotes is text, and others get their type as ar
 Arguments override the file. Keys that the file lacks are kept and listed. An unchanged value is published again if it was last changed
 together with a key that is now left out, because readers hold it back if that key is invalid.`;
 
+/** Creates the command `config publish`. */
 export function publishCommand(): Command {
   const command = newCommand("publish", "publish a YAML, JSON or .env file, or KEY=VALUE arguments, in one revision");
   command.usage("[options] <name> [file] [key=value...]");

@@ -107,7 +107,7 @@ class Page {
     const backoffs = (await this.#groups()).flatMap((group) => {
       const [id, due] = [group.value.split(" ")[0]!, backoffEnd(group)];
       if (due === undefined || due < nowDigits(view.timestampMs)) return [];
-      const position = `${timeDigits(timeOfDeadline(view.call.services.host, Number(due)))}/g/${id}`;
+      const position = `${timeDigits(timeOfDeadline(view.call.services.host, Number(due)))}/${PART.groups}${id}`;
       return position > this.#after ? [{ position, id, due }] : [];
     });
     for (const { position, id, due } of backoffs.sort((a, b) => (a.position < b.position ? -1 : 1)).slice(0, this.#limit))
