@@ -10,11 +10,13 @@ export const secret = "a signing secret for the tests";
 export const MINUTE = 60_000;
 export const EMPTY = { visible: 0, delayed: 0, inFlight: 0, dead: 0 };
 
+type ClientOf = (store: TestStore) => current.FullClient;
+
 /** Starts a store, and serves and declares the job `mail`. */
-export async function setUp(starting = startTestStore({ allow: ["queues:jobs.*:manage"] })) {
+export async function setUp(starting = startTestStore({ allow: ["queues:jobs.*:manage"] }), clientOf?: ClientOf) {
   const store = await starting;
   onTestFinished(() => store[Symbol.asyncDispose]());
-  const { q } = store.client();
+  const q = clientOf?.(store) ?? store.client().q;
   const handler = vi.fn<() => unknown>();
   const define = (sdk = current, input: z.ZodType = z.number(), options: current.JobOptions = {}) =>
     sdk.defineJobs({ mail: sdk.job({ input, ...options }, handler) }, { client: q, secret, onError: () => {} });
@@ -29,9 +31,9 @@ export async function setUp(starting = startTestStore({ allow: ["queues:jobs.*:m
 }
 
 /** What must work with the stores of all releases that have jobs. */
-export function testRetryControl(start: () => Promise<TestStore> | undefined): void {
+export function testRetryControl(start: () => Promise<TestStore> | undefined, clientOf?: ClientOf): void {
   test.each([0, 1_000])("a run of %i ms can ask for a later retry, or for none", async (durationMs) => {
-    const { store, handler, enqueue, state, attempts } = await setUp(start());
+    const { store, handler, enqueue, state, attempts } = await setUp(start(), clientOf);
     const fail = (error: Error) => handler.mockImplementationOnce(() => store.time.sleep(durationMs).then(() => Promise.reject(error)));
     fail(new current.RetryAfterError("busy", "10m"));
     fail(new current.RetryAfterError("busy", new Date(store.client().q.host.clockMs() + 20 * MINUTE)));
@@ -46,7 +48,7 @@ export function testRetryControl(start: () => Promise<TestStore> | undefined): v
   });
 
   test("maxAttempts applies until it is removed", async () => {
-    const { store, jobs, handler, define, sync, enqueue, state } = await setUp(start());
+    const { store, jobs, handler, define, sync, enqueue, state } = await setUp(start(), clientOf);
     handler.mockRejectedValue(new Error("broken"));
     const limited = define(current, z.number(), { maxAttempts: 2 });
     store.serve(url, limited.fetch);

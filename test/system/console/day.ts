@@ -42,7 +42,7 @@ export function daySuite(lab: () => ConsoleLab): void {
 
     test("the timeline names the member whose events it shows, and leads to those of the others", async () => {
       const { page } = lab();
-      await lab().open("timeline");
+      await lab().open("timeline?kind=member");
       const first = await page.locator("[data-seen-by]").getAttribute("data-seen-by");
       const other = lab().cluster.members.find(({ name }) => name !== first && !lab().killed.has(name))!.name;
       await page.locator("[data-seen-by]").getByRole("link", { name: other }).click();

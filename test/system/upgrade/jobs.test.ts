@@ -15,7 +15,10 @@ async function startStoreOf(release: string): Promise<TestStore> {
 }
 
 describe.skipIf(!hasRelease(NEWEST_RELEASE)).each([NEWEST_RELEASE])(`with the release %s (${NEEDS_HISTORY})`, (release) => {
-  testRetryControl(() => startStoreOf(release));
+  testRetryControl(
+    () => startStoreOf(release),
+    (store) => connectTo(current, store),
+  );
 
   test("its app runs jobs with the store of this build", async () => {
     await using store = await TestStore.start();
