@@ -236,7 +236,7 @@ test("v1", async () => {
     });
   }
   walk.check();
-  expect(tooMuch, 'these tokens must be refused: see "Adding a v1 operation" in docs/internals/architecture.md').toEqual([]);
+  expect(tooMuch, 'these tokens must be refused: see "Adding a v1 operation" in docs/internals/contributing.md').toEqual([]);
 });
 
 test("WebSockets", async () => {
