@@ -49,7 +49,7 @@ function createProposals({ leading = true, cost = 0 } = {}) {
     leadership: { leading, call },
     isCaughtUp: () => false,
     clock: { monotonicMs: () => state.nowMs },
-    time: { now: () => STAMP },
+    time: { now: () => STAMP, isKnown: () => true },
     keyspaceOf: () => keyspace,
     stats: { proposalsFailed: 0 },
     appliedIndex: () => state.appliedIndex,

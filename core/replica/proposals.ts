@@ -30,7 +30,7 @@ export interface ProposalsOptions {
   readonly leadership: Leadership;
   readonly access: Pick<AccessChecks, "isCurrent">;
   readonly clock: Clock;
-  readonly time: Pick<ClockSync, "now">;
+  readonly time: Pick<ClockSync, "now" | "isKnown">;
   /** The keyspace that a command is for. */
   readonly keyspaceOf: (command: CommandBody) => Keyspace;
   /** Counters to update. */
@@ -153,7 +153,7 @@ export class Proposals {
     const inner = unwrap(body);
     store.cost.check(inner, body.session);
     store.cost.admitForWatchers(inner);
-    if (this.isHeld || this.#options.isHandingOver()) return null;
+    if (this.isHeld || this.#options.isHandingOver() || !time.isKnown()) return null;
     const command = { ...body, time: time.now() } as Command;
     lessor.admit(inner);
     // A follower may not know yet what was deleted.

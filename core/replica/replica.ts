@@ -177,6 +177,7 @@ export class Replica implements Member {
       clock: options.clock,
       isClockRight: options.deadlines?.areStored ?? false,
       store: this.#store,
+      term: () => this.#leadership.term,
       leaderTerm: this.#leaderTerm,
       isCaughtUp: () => this.#appliedIndex >= this.#inheritedIndex,
       memberCount: () => this.#consensus.members().length,
@@ -197,7 +198,7 @@ export class Replica implements Member {
       leadership: this.#leadership,
       clock: options.clock,
       access: this.#access,
-      time: { now: () => this.#time.logMs() },
+      time: { now: () => this.#time.logMs(), isKnown: () => this.#time.isKnown() },
       stats: this.stats,
       appliedIndex: () => this.#appliedIndex,
       isCaughtUp: () => this.#appliedIndex >= Math.max(this.#inheritedIndex, this.#consensus.status().commit),
@@ -556,7 +557,8 @@ export class Replica implements Member {
 
   readBarrier(): Promise<void> | undefined {
     if (this.#failure !== null) throw errStopped();
-    return this.#leadership.admitRead(() => this.#consensus.readBarrier());
+    const barrier = this.#leadership.admitRead(() => this.#consensus.readBarrier());
+    return this.#time.isKnown() ? barrier : Promise.resolve(barrier).then(() => this.#leadership.until(() => this.#time.isKnown()));
   }
 
   get isLeaderless(): boolean {

@@ -25,6 +25,8 @@ export interface ClockCorrection {
   readonly stepMs: number;
   /** Set if it has undone a step forward, and is therefore no error itself. */
   readonly isFinal?: true;
+  /** Set if the cluster has started with this step back, so that its next start may undo it. */
+  readonly isAtStart?: true;
 }
 
 /** Oldest first. */

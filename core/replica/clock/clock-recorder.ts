@@ -16,6 +16,8 @@ const CORRECTIONS_MAX = 64;
 const RETRY_MS = 5_000;
 /** How soon a machine that has booted with a wrong clock is expected to have corrected it. */
 const BOOT_MS = 600_000;
+/** Up to this length, the gap at a start is more likely an outage than the correction of a clock that was set back while it ran. */
+const OUTAGE_MS = 86_400_000;
 
 /** Belongs to one term of a leader. */
 export class ClockRecorder {
@@ -38,12 +40,13 @@ export class ClockRecorder {
   /**
    * Call this with every reading after which the clock may have moved, before a command gets its timestamp.
    * @param stepMs by how much the time of day has just moved
+   * @param options.isAtStart whether the step is the gap between the last command and a start, which includes the outage
    */
-  observe({ timeMs, logMs }: Pick<ClockCorrection, "timeMs" | "logMs">, stepMs: number): void {
+  observe({ timeMs, logMs }: Pick<ClockCorrection, "timeMs" | "logMs">, stepMs: number, { isAtStart = false } = {}): void {
     const before = this.#pending ?? this.#options.stored();
     let list = before;
     if (Math.abs(stepMs) > ERROR_MS_MAX) {
-      list = this.#revise(before, timeMs - stepMs, stepMs);
+      list = this.#revise(before, timeMs - stepMs, stepMs, isAtStart);
       this.#revised = list === before ? undefined : { stepMs, list: before };
       if (stepMs > 0) this.#forwardMs = list === before ? stepMs : 0;
     }
@@ -52,18 +55,19 @@ export class ClockRecorder {
     if (Math.abs(errorMs) > ERROR_MS_MAX) {
       const isFinal = errorMs < 0 && cancel(this.#forwardMs, errorMs);
       const earlier = list.filter((one) => one.logMs <= logMs).slice(1 - CORRECTIONS_MAX);
-      list = [...earlier, { logMs, timeMs, stepMs: errorMs, ...(isFinal && { isFinal }) }];
+      list = [...earlier, { logMs, timeMs, stepMs: errorMs, ...(isFinal && { isFinal }), ...(isAtStart && errorMs < 0 && { isAtStart }) }];
     }
     if (list !== before) this.#pending = list;
   }
 
   /** Returns the list without the effect of the step that this one undoes, if any. @param fromMs the time of day before the step */
-  #revise(list: ClockCorrections, fromMs: number, stepMs: number): ClockCorrections {
+  #revise(list: ClockCorrections, fromMs: number, stepMs: number, isAtStart: boolean): ClockCorrections {
     const revised = this.#revised;
     if (revised !== undefined && (cancel(stepMs, revised.stepMs) || cancel(revised.stepMs, stepMs))) return revised.list;
     const at = list.findLastIndex((one) => one.stepMs < 0);
     const back = list[at];
     if (back === undefined || back.isFinal === true || fromMs >= back.timeMs + 10 * (back.logMs - back.timeMs)) return list;
+    if (isAtStart && back.isAtStart !== true && stepMs < OUTAGE_MS) return list;
     // If the step back was the error, the timestamps were right all along. One at a start is smaller than the error by the outage.
     const mayBeOfBoot = back.logMs >= this.#sinceLogMs && fromMs - back.timeMs < BOOT_MS;
     return cancel(stepMs, back.stepMs) || (mayBeOfBoot && stepMs > -back.stepMs) ? list.slice(0, at) : list;

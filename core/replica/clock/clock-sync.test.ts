@@ -13,6 +13,7 @@ function leader() {
     clock: { wallMs: () => NOON + state.elapsedMs + state.wrongMs, monotonicMs: () => state.elapsedMs },
     isClockRight: false,
     store: state,
+    term: () => 2,
     leaderTerm: () => 2,
     isCaughtUp: () => state.isCaughtUp,
     memberCount: () => 1,

@@ -1,11 +1,11 @@
 /**
  * Synchronises the store's clock (see store-clock.ts) across members and restarts. Followers poll the leader for the time, and report their
  * wall clocks to it. The leader follows the median of all wall clocks, so a minority of wrong ones has no effect, whichever member leads.
- * After a restart of all members, the time begins at the wall clock.
+ * After a restart of all members, the time begins at the wall clocks, so reads and writes wait until the leader has compared them.
  */
 import { errNotLeader } from "../../errors.ts";
 import type { NodeId, Term } from "../../raft/types.ts";
-import { type ClockCorrections, timeOfDay } from "../../store/clock-corrections.ts";
+import { type ClockCorrections, SLOW_RATE, timeOfDay } from "../../store/clock-corrections.ts";
 import type { StateMachine } from "../../store/state-machine.ts";
 import type { Clock } from "../clock-port.ts";
 import { ClockRecorder, type ClockRecorderOptions } from "./clock-recorder.ts";
@@ -16,6 +16,7 @@ export interface ClockSyncOptions extends Pick<ClockRecorderOptions, "write"> {
   /** Whether the platform keeps the wall clock right. The time of the store then follows it, also while the member sleeps. */
   readonly isClockRight: boolean;
   readonly store: Pick<StateMachine, "clockMs" | "clockCorrections">;
+  readonly term: () => Term;
   /** The term in which this member leads; null if it does not. */
   readonly leaderTerm: () => Term | null;
   /** Whether all entries of earlier terms are applied here. */
@@ -28,10 +29,10 @@ export interface ClockSyncOptions extends Pick<ClockRecorderOptions, "write"> {
 
 /** The leader's answer to a poll. */
 interface TimeAnswer {
-  /** The timestamp. */
-  readonly dueMs: number;
+  /** The timestamp. Both times are missing while the leader waits for the first reports. */
+  readonly dueMs?: number;
   /** The time of day. A leader that omits it uses the timestamp as such. */
-  readonly timeMs: number;
+  readonly timeMs?: number;
   /** When it was sent: the leader's term, and its monotonic clock. */
   readonly term: Term;
   readonly at: number;
@@ -58,6 +59,10 @@ const POLL_INTERVAL_MS = 10_000;
 const REPORT_MS = 2.5 * POLL_INTERVAL_MS;
 /** A report counts if it arrives this soon after the answer. The leader prefers its own clock if that is as close as this to the median. */
 const AGREEMENT_MS = 1_000;
+/** A clock that is this close to the last command is trusted at a start, without waiting for the others. */
+const TRUSTED_GAP_MS = 3_000;
+/** For how long a leader that knows no time waits for the clocks of other members, which may be down. */
+const START_MS = 2_000;
 /** Skew between the store's time and the wall clock above which a warning is logged. */
 const SKEW_MS_MAX = 60_000;
 
@@ -70,6 +75,7 @@ export class ClockSync {
   #polledAt = -Infinity;
   /** The corrections as of the last poll. */
   #polledWith: ClockCorrections | undefined;
+  #polledInTerm: Term = 0;
   /** Whether the current skew was logged. */
   #loggedSkew = false;
 
@@ -94,21 +100,28 @@ export class ClockSync {
     return this.#read().logMs;
   }
 
+  /** False while the time would come from a wall clock that no other member has confirmed. If that is ahead, messages would be due early. */
+  isKnown(): boolean {
+    if (this.#isRunning) return true;
+    this.#start();
+    return this.#isRunning || this.#trustsOwnClock();
+  }
+
   /**
    * Answers the poll of a follower.
    * @param poll unvalidated; may be a `Report`
-   * @throws QuorateError notLeader if the time is not known yet
+   * @throws QuorateError notLeader if the log is not applied yet
    */
   answer(from: NodeId, poll: unknown): TimeAnswer {
-    const { timeMs, logMs } = this.#read();
     const term = this.#options.leaderTerm();
-    if (!this.#isRunning || term === null) throw errNotLeader();
+    if (term === null || !(this.#isRunning || this.#options.isCaughtUp())) throw errNotLeader();
     const now = Math.floor(this.#options.clock.monotonicMs());
     const report = (poll ?? {}) as Report;
     const roundTripMs = now - report.at;
     if (report.term === term && Number.isSafeInteger(report.wallMs) && roundTripMs >= 0 && roundTripMs <= AGREEMENT_MS)
       this.#leadingIn(term).reports.set(from, { wallMs: report.wallMs, at: now - roundTripMs / 2 });
-    return { dueMs: logMs, timeMs, term, at: now };
+    const { timeMs, logMs } = this.#read();
+    return this.#isRunning ? { dueMs: logMs, timeMs, term, at: now } : { term, at: now };
   }
 
   /** Call this several times a second. */
@@ -119,10 +132,10 @@ export class ClockSync {
     if (!isCaughtUp()) return;
     const leading = this.#leadingIn(term);
     const read = this.#read();
-    if (!isClockRight) {
+    if (this.#isRunning) {
       leading.recorder.observe(read, this.#follow(leading));
       this.#compare(read.timeMs);
-    } else if (read.logMs > read.timeMs) leading.recorder.observe(read, 0); // the state was restored from a store with a wrong clock
+    } else if (isClockRight && read.logMs > read.timeMs) leading.recorder.observe(read, 0); // the state was restored from a store with a wrong clock
     leading.recorder.flush(clock.monotonicMs());
   }
 
@@ -132,7 +145,7 @@ export class ClockSync {
     return this.#clock;
   }
 
-  /** No member has measured the time since the last command, so it comes from the wall clock. */
+  /** No member has measured the time since the last command, so it comes from the wall clocks. */
   #start(): void {
     const { clock, store, isClockRight, leaderTerm, isCaughtUp } = this.#options;
     const [wallMs, logMs] = [clock.wallMs(), store.clockMs];
@@ -140,13 +153,43 @@ export class ClockSync {
       this.#clock.set({ timeMs: Math.max(wallMs, logMs), logMs });
       return void this.#clock.follow(wallMs);
     }
-    const lastMs = timeOfDay(store.clockCorrections, logMs);
-    this.#clock.set({ timeMs: Math.max(wallMs, lastMs), logMs });
     const term = leaderTerm();
-    if (term === null || !isCaughtUp()) return;
+    const leading = term === null || !isCaughtUp() ? undefined : this.#leadingIn(term);
+    const agreedMs = leading && this.#agreedStartMs(leading);
+    const lastMs = timeOfDay(store.clockCorrections, logMs);
+    const gapMs = Math.max(0, (agreedMs ?? wallMs) - lastMs);
+    // A gap as large as the lead of the timestamps may be a clock that has moved forward again, which must not end durations.
+    const outageMs = gapMs < SLOW_RATE * (logMs - lastMs) ? gapMs : 0;
+    this.#clock.set({ timeMs: lastMs + gapMs, logMs: logMs + SLOW_RATE * outageMs });
+    if (leading === undefined || agreedMs === undefined) return;
     this.#isRunning = true;
-    const leading = this.#leadingIn(term);
-    leading.recorder.observe(this.#clock, Math.max(0, wallMs - lastMs) + this.#follow(leading));
+    leading.recorder.observe(this.#clock, gapMs + this.#follow(leading), { isAtStart: true });
+  }
+
+  #trustsOwnClock(): boolean {
+    const { clock, store, isClockRight, isCaughtUp, memberCount } = this.#options;
+    const isNewStore = store.clockMs === 0 && isCaughtUp();
+    if (isClockRight || isNewStore || memberCount() === 1) return true;
+    return Math.abs(clock.wallMs() - timeOfDay(store.clockCorrections, store.clockMs)) <= TRUSTED_GAP_MS;
+  }
+
+  /** The time of day at which a leader starts; undefined while it waits for reports. */
+  #agreedStartMs(leading: Leading): number | undefined {
+    const { clock, memberCount } = this.#options;
+    const [ownMs, ...others] = this.#wallClocks(leading);
+    const agreeing = 1 + others.filter((ms) => Math.abs(ms - ownMs) <= AGREEMENT_MS).length;
+    if (2 * agreeing > memberCount() || this.#trustsOwnClock()) return ownMs;
+    if (1 + others.length < memberCount() && clock.monotonicMs() - leading.since < START_MS) return undefined;
+    // Of two in the middle, the earlier one, because what is delivered early cannot be taken back.
+    return [ownMs, ...others].toSorted((a, b) => a - b)[others.length >> 1];
+  }
+
+  /** What the wall clocks show now: that of this member, and then those that were reported recently. */
+  #wallClocks({ reports }: Leading): [number, ...number[]] {
+    const { clock } = this.#options;
+    const now = clock.monotonicMs();
+    for (const [from, { at }] of reports) if (now - at > REPORT_MS) reports.delete(from);
+    return [clock.wallMs(), ...[...reports.values()].map(({ wallMs, at }) => Math.floor(wallMs + now - at))];
   }
 
   #leadingIn(term: Term): Leading {
@@ -157,13 +200,12 @@ export class ClockSync {
   }
 
   /** Follows the median of the wall clocks. @returns see `StoreClock.follow` */
-  #follow({ since, reports }: Leading): number {
+  #follow(leading: Leading): number {
     const { clock, memberCount, onNotice } = this.#options;
-    const [now, ownMs, { timeMs }] = [clock.monotonicMs(), clock.wallMs(), this.#clock];
-    for (const [from, { at }] of reports) if (now - at > REPORT_MS) reports.delete(from);
-    const times = [ownMs, ...[...reports.values()].map(({ wallMs, at }) => wallMs + now - at)];
+    const times = this.#wallClocks(leading);
+    const [[ownMs], { timeMs }] = [times, this.#clock];
     // Members that have not had time to report count as agreeing with the previous leader.
-    while (now - since < REPORT_MS && times.length < memberCount()) times.push(timeMs);
+    while (clock.monotonicMs() - leading.since < REPORT_MS && times.length < memberCount()) times.push(timeMs);
     times.sort((a, b) => a - b);
     // Of two in the middle, the one that changes less.
     const [lowMs, highMs] = [times[(times.length - 1) >> 1]!, times[times.length >> 1]!];
@@ -191,20 +233,26 @@ export class ClockSync {
     );
   }
 
-  /** Adopts the leader's time, and reports the wall clock: regularly, and at once after a correction. */
+  /** Adopts the leader's time, and reports the wall clock: regularly, and at once after a correction or an election. */
   #pollLeader(now: number): void {
     const { clock, store, callLeader, leaderTerm } = this.#options;
-    if (now - this.#polledAt < POLL_INTERVAL_MS && store.clockCorrections === this.#polledWith) return;
-    [this.#polledAt, this.#polledWith] = [now, store.clockCorrections];
+    const currentTerm = this.#options.term();
+    if (now - this.#polledAt < POLL_INTERVAL_MS && store.clockCorrections === this.#polledWith && currentTerm === this.#polledInTerm)
+      return;
+    [this.#polledAt, this.#polledWith, this.#polledInTerm] = [now, store.clockCorrections, currentTerm];
     // If there is no leader now, the next poll tries again.
     const call = (time: true | Report): Promise<unknown> => callLeader({ time }, () => Promise.resolve({})).catch(() => ({}));
     void call(true).then((answer) => {
       const { dueMs, timeMs = dueMs, term, at } = (answer ?? {}) as Partial<TimeAnswer>;
-      if (leaderTerm() !== null || !Number.isSafeInteger(dueMs) || !Number.isSafeInteger(timeMs)) return;
+      if (leaderTerm() !== null) return;
+      if (term !== undefined && at !== undefined) {
+        void call({ wallMs: Math.floor(clock.wallMs()), term, at });
+        if (dueMs === undefined) this.#polledAt = -Infinity; // the leader waits for reports
+      }
+      if (!Number.isSafeInteger(dueMs) || !Number.isSafeInteger(timeMs)) return;
       this.#clock.set({ timeMs: timeMs!, logMs: dueMs! });
       this.#isRunning = true;
       this.#compare(timeMs!);
-      if (term !== undefined && at !== undefined) void call({ wallMs: Math.floor(clock.wallMs()), term, at });
     });
   }
 }

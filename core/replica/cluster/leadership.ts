@@ -231,6 +231,16 @@ export class Leadership {
     return () => void (this.#bytes -= REQUEST_BYTES + contentBytes);
   }
 
+  /** Waits for a condition that a leader will soon make true. @throws QuorateError noLeader, stopped */
+  async until(condition: () => boolean): Promise<void> {
+    const { clock } = this.#options;
+    const deadline = clock.monotonicMs() + FORWARD_MS_MAX;
+    while (!condition()) {
+      if (clock.monotonicMs() > deadline) throw errNoLeader();
+      await this.untilTick();
+    }
+  }
+
   /** Resolves at the next tick or change of leader. @throws QuorateError stopped */
   async untilTick(): Promise<void> {
     await new Promise<void>((resolve) => this.#waiting.push(resolve));

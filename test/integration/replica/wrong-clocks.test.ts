@@ -226,6 +226,30 @@ describe.each([1, 3])("%i members", (count) => {
     }
   });
 
+  test("an outage that is as long as an earlier correction changes no date", async () => {
+    const one = await cluster(count, HOUR);
+    await one.put("k");
+    for (const id of one.ids) one.wrong.set(id, 0);
+    await one.pass(MINUTE);
+    const [revision, atMs] = [await one.put("good"), NOON + one.now];
+    await one.restart(0, HOUR);
+    await one.put("after");
+    await one.pass(5 * SECOND);
+    expect(Math.abs((await one.leader()).replica.store.origin(revision).time - atMs)).toBeLessThan(2 * SECOND);
+  });
+
+  test("after a correction, an outage counts towards durations", async () => {
+    const one = await cluster(count, HOUR);
+    await one.put("k");
+    for (const id of one.ids) one.wrong.set(id, 0);
+    await one.pass(MINUTE);
+    const before = await one.put("before");
+    await one.restart(0, 10 * MINUTE);
+    await one.put("after");
+    const { store } = (await one.leader()).replica;
+    expect(store.clockMs - store.timestampOf(before)).toBeGreaterThan(8 * MINUTE);
+  });
+
   test("a clock that was a year ahead at bootstrap is corrected, also with authentication, and sessions still end", async () => {
     const one = await cluster(count, 365 * DAY);
     const first = await one.put("once", { once: "a" });
@@ -296,6 +320,19 @@ describe("one of three members has a wrong clock", () => {
       await one.pass(SECOND);
       expect(isRight()).toBe(true);
     }
+  });
+
+  test.each(["1", "2", "3"])("if all start together, no read or write uses the clock of member %s, which is ahead", async (odd) => {
+    const one = await cluster(3);
+    await one.put("k");
+    for (const id of one.ids) one.kill(id);
+    one.now += 10 * MINUTE;
+    for (const id of one.ids) await one.start(id, id === odd ? DAY : 0);
+    await one.leader();
+    const errors = one.ids.map(async (id) => (await one.replica(id).readBarrier(), one.errorMs(id)));
+    const revision = await one.put("after");
+    expect(Math.max(...(await one.during(Promise.all(errors))))).toBeLessThan(3 * SECOND);
+    expect(Math.abs((await one.leader()).replica.store.timestampOf(revision) - NOON - one.now)).toBeLessThan(5 * SECOND);
   });
 
   test.each([HOUR, -HOUR])("a step of %i ms on the leader alone changes nothing", async (wrongMs) => {

@@ -180,7 +180,7 @@ async function listRoutes(send: Send): Promise<Set<string>> {
 async function writeClockCorrection(send: Send, name: string): Promise<void> {
   const put = (key: string, value: unknown) => send("POST", "/v3/kv/put", { key: btoa(key), value: btoa(JSON.stringify(value)) });
   const [timeMs, logMs] = [Date.UTC(2020, 0, 1), Date.UTC(2020, 0, 1, 1)];
-  await put("/quorate/clock", [{ logMs, timeMs, stepMs: timeMs - logMs, isFinal: true }]);
+  await put("/quorate/clock", [{ logMs, timeMs, stepMs: timeMs - logMs, isFinal: true, isAtStart: true }]);
   const schedule = { cron: "0 0 1 6 *", queue: name, body: "scheduled", catchUp: "none", nextAtMs: null, problem: null };
   await put(`/quorate/schedules/${name}-rewound`, { ...schedule, rewoundFromMs: logMs });
   // The key of this message has the mark of a time of day.
