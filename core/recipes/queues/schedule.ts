@@ -553,8 +553,9 @@ function* planDueRuns(schedule: ScheduleState, dueMs: number, nextTick: NextTick
     : due(schedule, dueMs, nextTick, { now, most: Math.min(free, TICKS_MAX), missedBeforeMs });
   const at = Math.floor(now);
   const newRuns = times.map((ms, index): StoredRun => ({ scheduledAt: Math.floor(ms), at, pending: { index, nextAtMs } })).toReversed();
-  const isFirstSent = times[0] === dueMs;
-  if (!isFirstSent) newRuns.push({ scheduledAt: Math.floor(dueMs), at, outcome: isSkipped ? "skipped" : "missed" });
+  // A time that the clock repeats had its outcome before, or is older than the schedule.
+  const isLeftOut = times[0] !== dueMs && dueMs >= (schedule.rewoundFromMs ?? 0);
+  if (isLeftOut) newRuns.push({ scheduledAt: Math.floor(dueMs), at, outcome: isSkipped ? "skipped" : "missed" });
   return { times, stored: { ...schedule, nextAtMs, runs: trimRuns([...newRuns, ...(schedule.runs ?? [])]) } };
 }
 

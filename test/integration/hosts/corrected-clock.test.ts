@@ -182,6 +182,13 @@ test("nothing that began while the clock was an hour behind ends early", async (
   expect(await send("POST", "/v1/limits/api/ann")).toMatchObject({ remaining: 8 });
 });
 
+test("a schedule has missed no run at the times that a slow clock has repeated", async () => {
+  await send("PUT", "/v1/schedules/s", { every: "10m", queue: "runs" });
+  await whileWrong(-HOUR);
+  await time.advance(MINUTE);
+  expect(JSON.stringify(await send("GET", "/v1/schedules/s"))).not.toContain("missed");
+});
+
 test("a schedule repeats no run when the clock is set back by less than a minute", async () => {
   await send("PUT", "/v1/schedules/s", { cron: "* * * * * *", queue: "runs" });
   await time.advance(25 * SECOND);
