@@ -1,4 +1,4 @@
-/** Pages whose code is loaded after the first view of the console, so that this stays small. */
+/** Pages and parts whose code is loaded after the first view of the console, so that this stays small. */
 import type { ComponentType } from "preact";
 import { endpoints } from "../api.ts";
 import { STORE } from "../base.ts";
@@ -10,7 +10,7 @@ import { usePoll } from "./poll.ts";
 export type PageView = ComponentType<{ readonly rest: string }>;
 
 /** @param load imports the page. Called again after a failure */
-export function onDemand(load: () => Promise<PageView>): PageView {
+export function onDemand<Props extends object>(load: () => Promise<ComponentType<Props>>): ComponentType<Props> {
   return function OnDemand(props) {
     const polled = usePoll(load, Infinity);
     const { value: View } = polled;

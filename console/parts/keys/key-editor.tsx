@@ -21,12 +21,14 @@ import { type KeyVersion, changeCall, readCall } from "./key-version.ts";
 import { LeaseCountdown, LeaseLink } from "./lease-countdown.tsx";
 import { inField } from "../editor/line-breaks.ts";
 import { LONG } from "../editor/long-text.ts";
-import { Merge } from "../editor/merge-dialog.tsx";
 import { WhatHappened } from "../editor/what-happened.tsx";
 import { inText } from "../name.tsx";
+import { onDemand } from "../on-demand.tsx";
 import { saveFile } from "../save-file.ts";
 import { MISSING, type StoredValue, type ValueAtRevision, useStoredValue } from "./stored-value.ts";
 import { size } from "../units.ts";
+
+const Merge = onDemand(async () => (await import("../editor/merge-dialog.tsx")).Merge);
 
 export function KeyEditor({ name }: { readonly name: Bytes }) {
   const stored = useStoredValue(name);

@@ -8,7 +8,7 @@ const LARGE = 500_000;
 /** More than fits on the screen, and much less than such a value has. */
 const DRAWN_MAX = { lines: 200, characters: 50_000 };
 /** Compressed size of all that the browser loads for the first page. */
-const FIRST_VIEW_BYTES_MAX = 107_000;
+const FIRST_VIEW_BYTES_MAX = 105_000;
 
 const LINE = '{"name": "a line of text", "n": 1}\n';
 const megabyteOf = (part: string): string => part.repeat(Math.ceil(1_000_000 / Buffer.byteLength(part)));

@@ -3,9 +3,9 @@ import { gzipSync } from "node:zlib";
 import { expect, test } from "vitest";
 import { buildConsole } from "../../../scripts/build-console.ts";
 
-const BYTES_MAX = 107_000;
+const BYTES_MAX = 105_000;
 
-test("the first view is smaller than 107 kB, compressed", async () => {
+test("the first view is smaller than 105 kB, compressed", async () => {
   const files = await buildConsole();
   const nameOf = (start: string): string => [...files.keys()].find((name) => name.startsWith(`assets/${start}-`))!;
   /** The page, its style sheet, and the scripts that are loaded with the first one. */
