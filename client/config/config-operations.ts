@@ -5,13 +5,12 @@ import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client
 import {
   type ConfigChange,
   type PublishOptions,
-  type RollBackOptions,
   checkChanges,
   configSchema,
-  differences,
   readConfig,
   readPastConfig,
 } from "../../core/recipes/config/config.ts";
+import { type RollBackOptions, differences } from "../../core/recipes/config/rollback.ts";
 import { withPublicationLimit } from "../../core/recipes/config/limits.ts";
 import type { Publisher } from "../../core/recipes/config/publications.ts";
 import { type Duration, optionalMs } from "../../core/recipes/durations.ts";

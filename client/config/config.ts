@@ -4,14 +4,13 @@ import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import {
   type ConfigChange,
   type ConfigSnapshot,
-  NearConfig,
   type PublishOptions,
   type SchemaCheck,
   readConfig,
   readConfigEntry,
   setConfigSchema,
-  subscribeDeltas,
 } from "../../core/recipes/config/config.ts";
+import { NearConfig, subscribeDeltas } from "../../core/recipes/config/subscription.ts";
 import { type Rollout, whenRolledOut } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import {

@@ -1,7 +1,9 @@
 /** A configuration whose keys are typed by one schema. See valid-state.ts for what readers get while the published state is invalid. */
 import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
 import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
-import { differences, readConfig, subscribeConfig } from "../../core/recipes/config/config.ts";
+import { readConfig } from "../../core/recipes/config/config.ts";
+import { subscribeConfig } from "../../core/recipes/config/subscription.ts";
+import { differences } from "../../core/recipes/config/rollback.ts";
 import type { Rollout } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import { type StandardSchema, json } from "../keys/values.ts";

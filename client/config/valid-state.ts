@@ -9,7 +9,8 @@
  * default, so it is chosen only with `allowsDefaults`.
  */
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
-import { type ConfigSnapshot, differences } from "../../core/recipes/config/config.ts";
+import type { ConfigSnapshot } from "../../core/recipes/config/config.ts";
+import { differences } from "../../core/recipes/config/rollback.ts";
 import { warnOnce } from "../warnings.ts";
 import {
   ConfigHistory,

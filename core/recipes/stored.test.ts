@@ -7,7 +7,8 @@ import { readGroup } from "./registry/groups.ts";
 import { limitRule } from "./counters/limit.ts";
 import { enterRendezvous } from "./locks/rendezvous.ts";
 import { putOp, txnOf } from "./requests.ts";
-import { fireSchedules, listSchedules, putSchedule } from "./queues/schedule.ts";
+import { listSchedules, putSchedule } from "./queues/schedule.ts";
+import { fireSchedules } from "./queues/schedule-firing.ts";
 import { acquirePermits, semaphoreState } from "./locks/semaphore.ts";
 import { publish, readRetention } from "./queues/topic.ts";
 

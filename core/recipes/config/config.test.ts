@@ -3,19 +3,9 @@ import { withEachFault } from "../../../test/support/recipes/each-fault.ts";
 import { RecipeLab } from "../../../test/support/recipes/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { overlay } from "../../overlay.ts";
-import {
-  type ConfigSnapshot,
-  type ConfigStep,
-  NearConfig,
-  configKey,
-  newestConfig,
-  publishConfig,
-  readConfig,
-  readConfigEntry,
-  rollBackConfig,
-  setConfigSchema,
-  subscribeConfig,
-} from "./config.ts";
+import { type ConfigSnapshot, configKey, publishConfig, readConfig, readConfigEntry, setConfigSchema } from "./config.ts";
+import { type ConfigStep, NearConfig, newestConfig, subscribeConfig } from "./subscription.ts";
+import { rollBackConfig } from "./rollback.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { acknowledgeConfig, configRollout, whenRolledOut } from "./rollout.ts";
 import { type Steps, unsliced } from "../../flow/steps.ts";

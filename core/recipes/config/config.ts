@@ -1,6 +1,7 @@
 /**
  * Configuration: clients publish values, one or several at once, and subscribe to them. Values that are published together become visible
  * together. An earlier state can be read until the history is compacted, and after that if it is among the last publications.
+ * This file publishes and reads; see also subscription.ts and rollback.ts.
  *
  *     /quorate/config/<name>/<key>             the value: any bytes, usually JSON; see values.ts
  *     /quorate/config/<name>/.schema           a JSON Schema of an object; each value is checked as the property of its key
@@ -9,41 +10,33 @@
  */
 import { type Bytes, ascii } from "../../bytes/bytes.ts";
 import { utf8Encode } from "../../bytes/utf8.ts";
-import { QuorateError, errBadField, errConflict, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
+import { QuorateError, errBadField, errPreconditionFailed, errSchemaFailed, isReason } from "../../errors.ts";
 import type { Compare, KeyValue, TxnResult } from "../../store/command.ts";
-import type { WatchEvent } from "../../store/watch/watcher.ts";
 import type { AsOf, CallOptions, Host, OnceOptions, ReadOptions, RecipeContext } from "../client-port.ts";
 import { declareSetting } from "../declare.ts";
 import { deduplicate } from "../dedup.ts";
-import { type FollowOptions, follow, readUnder, tagOf } from "../follow.ts";
-import { type Attempt, type StaleOptions, WatchSupervisor } from "../watch-supervisor.ts";
+import { readUnder, tagOf } from "../follow.ts";
 import { nameOfSegment, prefixOf, segmentOf } from "../names.ts";
 import { commitOnce } from "../put-at.ts";
 import { type RecipeRetryOptions, commit, isCompacted, readKeys } from "../retry.ts";
-import { deleteOp, foundAt, keysUnder, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
+import { deleteOp, foundAt, modifiedAt, oneKey, putOp, rangeOp, readOf, recordOps, txnOf } from "../requests.ts";
 import { type Steps, converted, inSlices } from "../../flow/steps.ts";
 import { jsonOf, storedIn } from "../stored.ts";
-import { whenAborted } from "../when-aborted.ts";
 import { spellingRanges } from "./key-spellings.ts";
-import { isPromiseLike, logRejection } from "../callbacks.ts";
+import { isPromiseLike } from "../callbacks.ts";
 import { refuseUnknown } from "../unknown-options.ts";
 import { jsonSchemaOf } from "./json-schema.ts";
 import { type PublicationKind, checkPublicationSize } from "./limits.ts";
-import { BINARY_VALUE, describeConfigKey, parseConfigValue } from "./values.ts";
-import { overlay } from "../../overlay.ts";
 import { withClusterPermit, withPermit } from "../permits.ts";
 import { planWrite } from "../plan-write.ts";
 import { type Keeper, planRecord, tidyRecords } from "./publication-records.ts";
 import { type ConfigEntry, entriesAt, readPublications } from "./publications.ts";
 
-const KIND = "config";
+/** @internal The kind of recipe, in keys and in the records of requests. */
+export const KIND = "config";
 const SCHEMA = ".schema";
-const FOLLOW_OPTIONS = ["signal", "after", "onFollowing"] as const;
 /** A schema promises JSON to readers that parse the stored bytes themselves. */
 const NOT_JSON = "it is not valid JSON, or nested too deeply. With a schema, text needs double quotes";
-const ROLLBACK_TRIES = 5;
-/** The record of a rollback lists the changed keys up to this size, which leaves room for escapes. */
-const NOTE_BYTES_MAX = 24_000;
 
 export type { ConfigEntry };
 
@@ -55,12 +48,6 @@ export interface ConfigSnapshot {
   revision: number;
   /** Changes whenever a value changes. */
   etag: string;
-}
-
-/** The values of a configuration after a change. */
-export interface ConfigStep extends ConfigSnapshot {
-  /** Changed values by key, null if deleted; `reset`: the configuration was reloaded. */
-  changes: ReadonlyMap<string, Bytes | null> | "reset";
 }
 
 export interface ConfigChange {
@@ -130,7 +117,8 @@ interface Publication {
   readonly note?: Bytes | undefined;
 }
 
-async function publish(
+/** @internal Writes a publication and its record in one transaction. */
+export async function publish(
   context: RecipeContext,
   name: string,
   { kind, changes, more, request, note }: Publication,
@@ -349,327 +337,8 @@ async function readStoredEntry(
   return { entry: kv && { value: kv.value, revision: kv.modRevision }, revision: at || result.revision };
 }
 
-/**
- * Yields a configuration, now and after each change. No change is skipped. If the history that it needs has been compacted, it yields a
- * `reset`. So it does if the store has lost its data, which is the only time that the revision decreases. Ends without an error when the
- * signal fires.
- */
-export async function* subscribeConfig(
-  context: RecipeContext,
-  name: string,
-  options: FollowOptions = {},
-): AsyncGenerator<ConfigStep, void, void> {
-  refuseUnknown("subscribeConfig", options, [...FOLLOW_OPTIONS, "onInterrupted"]);
-  const prefix = configPrefix(name);
-  let entries: ReadonlyMap<string, ConfigEntry> = new Map();
-  for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
-    if (kvs !== null) {
-      entries = await inSlices(context.host, kvs.length, entriesIn(prefix, kvs));
-      if (!isKnown) yield { ...snapshotOf(entries, revision), changes: "reset" };
-      continue;
-    }
-    const [next, changes] = await inSlices(context.host, entries.size + events.length, afterEvents(prefix, entries, events));
-    entries = next;
-    if (changes.size > 0) yield { ...snapshotOf(entries, revision), changes };
-  }
-}
-
-/** @internal All values of a configuration, or those that one revision has changed. */
-export interface ConfigDelta extends AsOf {
-  /** Whether the configuration was reloaded, so that keys without an entry no longer exist. */
-  readonly isReset: boolean;
-  /** null: the key was deleted. */
-  readonly entries: ReadonlyMap<string, ConfigEntry | null>;
-}
-
-/** @internal Like `subscribeConfig`, for a caller that keeps the state itself: the cost of a change does not grow with its size. */
-export async function* subscribeDeltas(
-  context: RecipeContext,
-  name: string,
-  options: FollowOptions = {},
-): AsyncGenerator<ConfigDelta, void, void> {
-  refuseUnknown("subscribeConfig", options, FOLLOW_OPTIONS);
-  const prefix = configPrefix(name);
-  for await (const { revision, kvs, isKnown, events } of follow(context, prefix, options)) {
-    if (kvs !== null) {
-      if (!isKnown) yield { revision, isReset: true, entries: await inSlices(context.host, kvs.length, entriesIn(prefix, kvs)) };
-      continue;
-    }
-    const [written, changes] = await inSlices(context.host, events.length, afterEvents(prefix, new Map(), events));
-    const entries = new Map(Array.from(changes.keys(), (key) => [key, written.get(key) ?? null]));
-    if (entries.size > 0) yield { revision, isReset: false, entries };
-  }
-}
-
-function* afterEvents(
-  prefix: Bytes,
-  before: ReadonlyMap<string, ConfigEntry>,
-  events: readonly WatchEvent[],
-): Steps<[entries: ReadonlyMap<string, ConfigEntry>, changes: ReadonlyMap<string, Bytes | null>]> {
-  const entries = new Map(before);
-  const changes = new Map<string, Bytes | null>();
-  for (const { type, kv } of events) {
-    yield;
-    const key = keyIn(prefix, kv.key);
-    if (key === undefined) continue;
-    changes.set(key, type === "put" ? kv.value : null);
-    if (type === "put") entries.set(key, { value: kv.value, revision: kv.modRevision });
-    else entries.delete(key);
-  }
-  return [entries, changes];
-}
-
-/** Like `subscribeConfig`, but skips states that are outdated. Ends without an error when the signal fires. */
-export async function* newestConfig(
-  context: RecipeContext,
-  name: string,
-  options: FollowOptions = {},
-): AsyncGenerator<ConfigSnapshot, void, void> {
-  refuseUnknown("newestConfig", options, FOLLOW_OPTIONS);
-  const { signal, after } = options;
-  const onFollowing = (isFollowing: boolean): void => logRejection(context.host, "onFollowing", options.onFollowing?.(isFollowing));
-  // Its errors are thrown, so they need not be logged.
-  const host = overlay(context.host, { log: () => {} });
-  const all = new NearConfig({ store: context.store, host }, name, { signal, after, onFollowing });
-  try {
-    for (let last = -1; ;) {
-      const next = await all.until((revision) => revision !== last);
-      if (next === undefined) return;
-      last = next.revision;
-      yield next;
-    }
-  } finally {
-    all.close();
-  }
-}
-
-/**
- * Runs before a state becomes the current one of a copy. Its error counts as one of the subscription.
- * @returns the entries that `get` uses instead, if some values are bad
- */
-type PrepareState = (step: ConfigStep, signal: AbortSignal) => Promise<ConfigSnapshot["entries"] | void>;
-
-/**
- * A local copy of a configuration, kept up to date. It goes back to an earlier state only if the store has lost its data, and serves the
- * last one during an outage. If the host stops the subscription, as a Worker does at the end of a request, the next use restarts it.
- */
-export class NearConfig {
-  readonly #host: Host;
-  readonly #name: string;
-  readonly #following: WatchSupervisor;
-  #current: ConfigSnapshot | undefined;
-  /** Set while some of the current values are bad. */
-  #validEntries: ConfigSnapshot["entries"] | undefined;
-  /** Revision of the last state before the store lost its data. */
-  #lostRevision: number | undefined;
-  #isClosed = false;
-
-  /** Creates a local copy of a configuration and starts to watch it. */
-  constructor(context: RecipeContext, name: string, options?: FollowOptions & StaleOptions);
-  /** @internal */
-  constructor(context: RecipeContext, name: string, options: FollowOptions & StaleOptions, prepare: PrepareState);
-  constructor(context: RecipeContext, name: string, options: FollowOptions & StaleOptions = {}, prepare?: PrepareState) {
-    refuseUnknown("NearConfig", options, [...FOLLOW_OPTIONS, "onStale"]);
-    const { signal, after, onFollowing: listener } = options;
-    this.#host = context.host;
-    this.#name = name;
-    this.#following = new WatchSupervisor(context.host, `the copy of the configuration ${JSON.stringify(name)}`, (attempt) => {
-      const onFollowing = (isFollowing: boolean): void => {
-        attempt.onFollowing(isFollowing);
-        logRejection(context.host, "onFollowing", listener?.(isFollowing));
-      };
-      const request = { ...attempt, onFollowing, after: this.#current === undefined ? after : undefined };
-      return this.#follow(subscribeConfig(context, name, request), attempt, prepare);
-    });
-    this.#following.reportTo(options.onStale);
-    whenAborted(signal, () => this.close());
-  }
-
-  /**
-   * Resolves when a state is available. If the host has stopped the subscription, also waits up to a second for the current one. Rejects
-   * if the store refuses the subscription before the first state, and after about a minute at an address that has never responded.
-   */
-  get ready(): Promise<void> {
-    return this.#following.untilAvailable(() => {
-      if (this.#isClosed || this.#current !== undefined) return true;
-      if (this.#following.failure) throw this.#following.failure.error;
-      return false;
-    });
-  }
-
-  /** Whether the state may be outdated because the watch is interrupted, or the codec refuses a value. The copy recovers by itself. */
-  get stale(): boolean {
-    return this.#following.isStale;
-  }
-
-  /** undefined until the first state has arrived. */
-  get current(): ConfigSnapshot | undefined {
-    this.#following.revive();
-    return this.#current;
-  }
-
-  /** Returns a value: parsed if it is JSON, and otherwise as text. undefined if there is none, or if it is binary, which is logged. */
-  get(key: string): unknown {
-    const { current } = this;
-    const entry = (this.#validEntries ?? current?.entries)?.get(key);
-    if (entry === undefined) return undefined;
-    const value = parseConfigValue(entry.value);
-    if (value === undefined) {
-      const source = describeConfigKey(this.#name, key);
-      this.#host.warn?.(`ignoring ${source}: ${BINARY_VALUE}`, source);
-    }
-    return value;
-  }
-
-  /** Waits for a newer state; undefined if the copy is closed. @throws the error with which the store refuses the subscription */
-  newerThan(revision: number): Promise<ConfigSnapshot | undefined> {
-    return this.until((now) => now > revision || (revision === this.#lostRevision && now < revision));
-  }
-
-  /** @internal Like `newerThan`, for any condition on the revision. */
-  async until(isWanted: (revision: number) => boolean): Promise<ConfigSnapshot | undefined> {
-    for (;;) {
-      const { current } = this;
-      if (current !== undefined && isWanted(current.revision)) return current;
-      if (this.#isClosed) return undefined;
-      if (this.#following.failure) throw this.#following.failure.error;
-      await this.#following.untilChange();
-    }
-  }
-
-  /** Stops watching the configuration. */
-  close(): void {
-    this.#following.close();
-    this.#isClosed = true;
-    this.#following.changed();
-  }
-
-  async #follow(steps: AsyncIterable<ConfigStep>, { signal }: Attempt, prepare: PrepareState | undefined): Promise<void> {
-    for await (const step of steps) {
-      if (signal.aborted) return;
-      const validEntries = await prepare?.(step, signal);
-      if (signal.aborted) return;
-      this.#validEntries = validEntries ?? undefined;
-      // States are read linearizably, so a member that lags cannot cause this.
-      if (this.#current !== undefined && step.revision < this.#current.revision) this.#lostRevision = this.#current.revision;
-      this.#current = step;
-      this.#following.arrived(this.#validEntries !== undefined);
-    }
-  }
-}
-
-export interface RollBackOptions extends PublishOptions {
-  /** Only if the configuration has these keys, last changed at these revisions. */
-  ifRevisions?: Readonly<Record<string, number>> | undefined;
-}
-
-/**
- * Restores an earlier state as a new revision.
- * @param to its revision, or a function that finds the revision of the last publication, to restore the state before that
- * @throws QuorateError `compacted` if that state is gone; `conflict` if there was none; `schemaFailed`; `preconditionFailed`, also if other clients keep publishing
- */
-export async function rollBackConfig(
-  context: RecipeContext,
-  name: string,
-  to: number | (() => Promise<number>),
-  { ifRevisions, ...options }: RollBackOptions = {},
-): Promise<{ readonly revision: number; readonly changed: readonly string[] }> {
-  const request = ["rollback", typeof to === "number" ? to : null];
-  const done = await publishedBefore(context, name, request, options);
-  if (done !== undefined) return { revision: done, changed: await changedAt(context, name, done, options) };
-  const { signal } = options;
-  let now = await readConfig(context, name, { signal });
-  const old = await (typeof to === "number"
-    ? readPastConfig(context, name, { revision: to, signal })
-    : readPrevious(context, name, await to(), signal));
-  // A publication that arrives meanwhile is not the one that the caller wants to undo.
-  const expected = ifRevisions ?? (typeof to === "number" ? undefined : revisionsOf(now));
-  for (let tries = 1; ; tries++, now = await readConfig(context, name, { signal })) {
-    if (expected !== undefined && !isAsExpected(now, expected)) {
-      throw errPreconditionFailed("the configuration has been changed in the meantime", now.revision);
-    }
-    const changes = differences(now, old).map((change) => ({ ...change, ifRevision: now.entries.get(change.key)?.revision ?? 0 }));
-    // With a key, even a no-op is recorded: a late retry must not undo newer changes.
-    if (changes.length === 0 && options.idempotencyKey === undefined) return { revision: now.revision, changed: [] };
-    // Requires that everything is still as it was read: nothing added, changed or deleted.
-    const nothingNewer: Compare = { ...keysUnder(configPrefix(name)), target: "mod", operator: "less", value: now.revision + 1 };
-    const unchanged = [...now.entries].filter(([key, { value }]) => old.entries.get(key)?.value === value);
-    const asRead = unchanged.map(([key, { revision }]) => modifiedAt(configKey(name, key), revision));
-    const changed = changes.map(({ key }) => key);
-    const listed = utf8Encode(JSON.stringify(changed));
-    const note = listed.length <= NOTE_BYTES_MAX ? listed : undefined;
-    const publishIf = (more: readonly Compare[]): Promise<AsOf> =>
-      publish(context, name, { kind: "rollback", changes, more, request, note }, options);
-    try {
-      const { revision } = await publishIf([nothingNewer, ...asRead]).catch((error: unknown) => {
-        if (!isReason(error, "tooManyOps")) throw error;
-        // Only a deletion needs a comparison for each key. Without them, a concurrent one counts as if it had followed the rollback.
-        return publishIf([nothingNewer]);
-      });
-      return { revision, changed };
-    } catch (error) {
-      if (!isReason(error, "preconditionFailed") || tries >= ROLLBACK_TRIES) throw error;
-    }
-  }
-}
-
-/** The state before a publication. @param publishedAt 0 if none is known @throws QuorateError `conflict` if that state has no values */
-async function readPrevious(
-  context: RecipeContext,
-  name: string,
-  publishedAt: number,
-  signal: AbortSignal | undefined,
-): Promise<ConfigSnapshot> {
-  const before = publishedAt > 1 ? await readConfig(context, name, { revision: publishedAt - 1, signal }) : undefined;
-  if (before !== undefined && before.entries.size > 0) return before;
-  throw errConflict(`the configuration ${JSON.stringify(name)} has no previous publication to return to`);
-}
-
-const revisionsOf = ({ entries }: ConfigSnapshot): Record<string, number> =>
-  Object.fromEntries(Array.from(entries, ([key, { revision }]) => [key, revision]));
-
-/** @internal The keys that a rollback has changed, according to the record of its request. */
-export async function rolledBackKeys(context: RecipeContext, name: string, note: Bytes, revision: number): Promise<readonly string[]> {
-  return (jsonOf(note)?.json as string[] | undefined) ?? changedAt(context, name, revision, {});
-}
-
-/** The revision at which an earlier attempt with the same key has published. */
-function publishedBefore(
-  context: RecipeContext,
-  name: string,
-  request: readonly unknown[],
-  { idempotencyKey: key, signal }: PublishOptions,
-): Promise<number | undefined> {
-  return deduplicate(context, { kind: KIND, name, key, request, signal }, async ({ reads, recorded }) => {
-    if (reads.length === 0) return undefined;
-    const seen = await commit(context, txnOf([], reads), { signal });
-    return recorded(foundAt(seen, 0))?.revision;
-  });
-}
-
-/** The keys that changed at a revision; none if the history no longer goes back that far. */
-async function changedAt(context: RecipeContext, name: string, revision: number, { signal }: CallOptions): Promise<string[]> {
-  try {
-    const before = await readConfig(context, name, { revision: revision - 1, signal });
-    return differences(before, await readConfig(context, name, { revision, signal })).map(({ key }) => key);
-  } catch (error) {
-    if (!isCompacted(error)) throw error;
-    return [];
-  }
-}
-
-function isAsExpected({ entries }: ConfigSnapshot, revisions: Readonly<Record<string, number>>): boolean {
-  return entries.size === Object.keys(revisions).length && [...entries].every(([key, { revision }]) => revisions[key] === revision);
-}
-
-/** @internal The changes that turn the state `now` into `old`. */
-export function differences(now: Pick<ConfigSnapshot, "entries">, old: Pick<ConfigSnapshot, "entries">): ConfigChange[] {
-  const back = [...old.entries].filter(([key, { value }]) => now.entries.get(key)?.value !== value);
-  const gone = [...now.entries.keys()].filter((key) => !old.entries.has(key));
-  return [...back.map(([key, { value }]) => ({ key, value })), ...gone.map((key) => ({ key, value: null }))];
-}
-
-function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEntry })[]): Steps<ReadonlyMap<string, ConfigEntry>> {
+/** @internal The values among the keys of a configuration. */
+export function* entriesIn(prefix: Bytes, kvs: readonly (KeyValue & { config?: ConfigEntry })[]): Steps<ReadonlyMap<string, ConfigEntry>> {
   const entries = new Map<string, ConfigEntry>();
   for (const kv of kvs) {
     const name = keyIn(prefix, kv.key);
@@ -686,6 +355,7 @@ export function keyIn(prefix: Bytes, key: Bytes): string | undefined {
   return segment === SCHEMA || segment === "" || segment.includes("/") ? undefined : nameOfSegment(segment);
 }
 
-function snapshotOf(entries: ReadonlyMap<string, ConfigEntry>, revision: number): ConfigSnapshot {
+/** @internal Adds the tag to the values of a revision. */
+export function snapshotOf(entries: ReadonlyMap<string, ConfigEntry>, revision: number): ConfigSnapshot {
   return { entries, revision, etag: tagOf(entries.values()) };
 }

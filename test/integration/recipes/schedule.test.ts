@@ -12,11 +12,9 @@ import { setQueue } from "../../../core/recipes/queues/queue-settings.ts";
 import { queueState } from "../../../core/recipes/queues/queue-state.ts";
 import { takeMessages } from "../../../core/recipes/queues/queue-take.ts";
 import {
-  type FireOptions,
   type Schedule,
   type ScheduleState,
   deleteSchedule,
-  fireSchedules,
   listSchedules,
   putSchedule,
   readSchedule,
@@ -24,6 +22,7 @@ import {
   scheduleKey,
   setSchedulePaused,
 } from "../../../core/recipes/queues/schedule.ts";
+import { type FireOptions, fireSchedules } from "../../../core/recipes/queues/schedule-firing.ts";
 
 let lab: RecipeLab;
 let context: RecipeContext;

@@ -187,7 +187,7 @@ export const RECIPE_BUGS: readonly Mutant[] = [
   {
     id: "schedule-fires-twice",
     what: "two members both send the message of one run",
-    edits: [{ file: "core/recipes/queues/schedule.ts", find: "modifiedAt(scheduleKey(name), modRevision), ", replace: "" }],
+    edits: [{ file: "core/recipes/queues/schedule-firing.ts", find: "modifiedAt(scheduleKey(name), modRevision), ", replace: "" }],
     detectedBy: { file: "test/integration/recipes/schedule.test.ts", name: "however many members check" },
   },
   {

@@ -10,10 +10,9 @@ import {
   readConfig,
   readPastConfig,
   readConfigEntry,
-  rollBackConfig,
-  rolledBackKeys,
   setConfigSchema,
 } from "../../../../recipes/config/config.ts";
+import { rollBackConfig, rolledBackKeys } from "../../../../recipes/config/rollback.ts";
 import type { AsOf } from "../../../../recipes/client-port.ts";
 import { plainTextOf } from "../../../../values/text.ts";
 import { declaredAt } from "../../../../recipes/declare.ts";
