@@ -1,6 +1,6 @@
 /** Publishes configuration, restores an earlier one and reports which one is used, with one request each. See core/recipes/config/config.ts. */
 import { encodeBase64 } from "../../core/bytes/base64.ts";
-import { errDuplicateKey } from "../../core/errors.ts";
+import { QuorateError, errDuplicateKey, isReason } from "../../core/errors.ts";
 import type { AsOf, CallOptions, RecipeContext } from "../../core/recipes/client-port.ts";
 import {
   type ConfigChange,
@@ -82,7 +82,13 @@ export interface ConfigPublication {
 export async function configHistory(context: RecipeContext, name: string, options: CallOptions = {}): Promise<ConfigPublication[]> {
   refuseUnknown("configHistory", options, ["signal"]);
   const call = callOf<{ publications: ConfigPublication[] }>("GET", `${pathOf(name)}/.history`, "publications");
-  return (await serverOf(context, "configHistory").call(call, options.signal)).publications;
+  try {
+    return (await serverOf(context, "configHistory").call(call, options.signal)).publications;
+  } catch (error) {
+    if (!isReason(error, "keyAbsent")) throw error;
+    // It has taken the path for that of a value.
+    throw new QuorateError("notFound", "nothingThere", "the server keeps no publications. It is older than this client: upgrade it first");
+  }
 }
 
 /** Erases the publications that a configuration keeps. Earlier values remain in the store's history until that is compacted. */

@@ -33,8 +33,9 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
   504: "deadlineExceeded",
 };
 
-/** How every release refuses a path, a parameter, a field of the body or a guard that it does not know. */
-const UNKNOWN_INPUT = /json lists all paths|is not a parameter of|must not contain "|is not supported for leases/;
+/** How every release refuses a path, a parameter, a field of the body, a kind or a guard that it does not know, or the lack of a field. */
+const UNKNOWN_INPUT =
+  /json lists all paths|is not a parameter of|must not contain "|is not supported for leases|^to: is req|(kind|\.op): must be "/;
 
 interface Problem {
   readonly status: number;
