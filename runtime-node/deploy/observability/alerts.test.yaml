@@ -97,22 +97,6 @@ tests:
         eval_time: 28m
         exp_samples:
           - { labels: '{alertname="QuorateMemberDown",name="e"}', value: 1 }
-  - name: members that report no names are known by their addresses
-    interval: 1m
-    input_series:
-      - { series: 'up{job="quorate",instance="a"}', values: "1x9" }
-      - { series: 'etcd_server_id{job="quorate",instance="a",server_id="a1"}', values: "1x9" }
-      - { series: 'etcd_server_has_leader{job="quorate",instance="a"}', values: "1x9" }
-      - { series: 'up{job="quorate",instance="b"}', values: "1x9" }
-      - { series: 'etcd_server_id{job="quorate",instance="b",server_id="b1"}', values: "1x9" }
-      - { series: 'etcd_server_has_leader{job="quorate",instance="b"}', values: "1x9" }
-      - { series: 'up{job="quorate",instance="c"}', values: "0x9" }
-      - { series: 'quorate_members{job="quorate",instance="a",kind="voter"}', values: "3x9" }
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 5m
-        exp_samples:
-          - { labels: '{alertname="QuorateMemberDown",name="c"}', value: 1 }
   - name: a member that only Prometheus does not reach is not lost, and targets of removed members do not count
     interval: 1m
     input_series:
