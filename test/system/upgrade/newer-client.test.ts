@@ -18,7 +18,7 @@ test.skipIf(!hasRelease(RELEASE_0_11))(
       () => q.config("app").rollBack(),
       () => q.queue("batch").messages({ state: "delayed" }),
       () => q.queue("batch").condition.set({ kind: "key", key: "ready", mode: "latch", open: false }),
-      () => q.txn().publish("events", "done").commit(),
+      () => q.txn().publish(q.topic("events"), "done").commit(),
     ];
     for (const call of calls) await expect(call(), String(call)).rejects.toThrow("upgrade it first");
   },
