@@ -105,6 +105,13 @@ test("the audit log names who obtained a token", async () => {
   expect(records().map((line): unknown => JSON.parse(line))).toMatchObject([{ user: "ann" }, { user: "app", tokenOwner: "ann" }]);
 });
 
+test("a publication names the administrator whose token acts as root", async () => {
+  const shop = (await addAdministrator("eve")).in("shop");
+  const { token } = await shop.json<{ token: string }>("POST", "/v1/tokens", { allow: ["config:flags:publish"], ttl: "1h" });
+  await new StoreAt(shop.url, token).json("PUT", "/v1/config/flags/color", "red");
+  expect(await shop.json("GET", "/v1/config/flags/.history")).toMatchObject({ publications: [{ by: { user: "eve" } }] });
+});
+
 test("a copy accepts and can revoke the tokens of its original, which refuses those of the copy", async () => {
   const [file, dataDir] = [join(tempDir("backup"), "all.snap"), tempDir("copy")];
   await issue(root);

@@ -3,6 +3,7 @@ import * as z from "zod";
 import { checkAccess, checkRead } from "../../../../access/authorised-member.ts";
 import { RequestCredentials } from "../../framework/request-credentials.ts";
 import { addressOf } from "../../../../access/authored-member.ts";
+import { authorName } from "../../../../access/caller.ts";
 import { contextAs } from "../../../../leader/runner-context.ts";
 import { configPrefix, keyIn } from "../../../../recipes/config/config.ts";
 import { CHANGES_MAX } from "../../../../recipes/config/limits.ts";
@@ -35,9 +36,10 @@ const publicationOut = z.object({
 type Listed = z.infer<typeof publicationOut>;
 
 /** How this member keeps the publications of a request. Readers see the author, so it has only what `GET /v1/history` shows to them. */
-export function keeperOf({ services, caller, request }: Pick<Call, "services" | "caller" | "request">): Keeper {
+export function keeperOf({ services, caller, author = caller, request }: Pick<Call, "services" | "caller" | "author" | "request">): Keeper {
   const address = addressOf(new RequestCredentials(request).source?.from ?? "");
-  const by = caller.user ? { user: caller.user } : address === "" ? undefined : { address };
+  const user = authorName(author);
+  const by = user ? { user } : address === "" ? undefined : { address };
   const hasAlarm = (): boolean => services.member.store.alarms().some(({ alarm }) => alarm === "nospace");
   const isFull = async (): Promise<boolean> => {
     if (hasAlarm()) await services.member.readBarrier(); // the alarm may just have been disarmed
