@@ -61,7 +61,7 @@ export interface ScheduleRun {
   at: number;
   /** ID of its message, as in dead letters and the attempts of a target; null if it was left out. */
   id: string | null;
-  /** `finished`: its message was acknowledged or deleted. `failed`: it became a dead letter. */
+  /** `finished`: its message was acknowledged. `failed`: it became a dead letter. `skipped`: it was left out, or deleted before its delivery. */
   outcome: "queued" | "running" | "retrying" | "finished" | "failed" | "skipped" | "missed" | "unknown";
 }
 

@@ -24,6 +24,7 @@ import { type ScheduleState, scheduleKey, stateIn } from "../recipes/queues/sche
 import { type FireOptions, fireSchedules, stopSchedules } from "../recipes/queues/schedule-firing.ts";
 import { ROOT } from "../store/auth/auth-store.ts";
 import { type ClockCorrections, NO_CORRECTIONS } from "../store/clock-corrections.ts";
+import type { KeyValue } from "../store/command.ts";
 import { isInRange } from "../store/mvcc/key-range.ts";
 import type { RevisionRecord } from "../store/version-store-port.ts";
 import { isTokenRevoked } from "../access/revoked-tokens.ts";
@@ -54,8 +55,8 @@ export class ScheduleRunner extends Runner {
   readonly #queues = new Map<string, string>();
   /** Queues for which a schedule waits. */
   readonly #full = new Set<string>();
-  /** Keys of dead letters of schedules that have changed since the last `#catchUp`. */
-  readonly #deadKeys = new Set<Bytes>();
+  /** Keys of dead letters of schedules that have changed since the last `#catchUp`, and whether each was added in that time. */
+  readonly #deadKeys = new Map<Bytes, boolean>();
   /** IDs of dead letters, until they are recorded. A failure callback may delete one sooner. */
   readonly #deadIds = new Set<string>();
   /** Revision up to which all schedules are known. */
@@ -76,7 +77,7 @@ export class ScheduleRunner extends Runner {
 
   isConcernedBy({ kvs, parts }: RevisionRecord): boolean {
     if (parts !== undefined) return this.hasAny;
-    for (const { key } of kvs) if (isDeadRun(key)) this.#deadKeys.add(key);
+    for (const kv of kvs) if (isDeadRun(kv.key)) this.#noteDeadLetter(kv);
     return kvs.some(({ key, version }) => {
       if (isInRange(key, SCHEDULES)) return version > 0 || this.problems.get(nameOfKey("schedules", key)!) !== undefined;
       if (!isInRange(key, QUEUES)) return false;
@@ -164,6 +165,10 @@ export class ScheduleRunner extends Runner {
     this.problems.report(name, problemOfRuns(this.#services, schedule));
   }
 
+  #noteDeadLetter({ key, version }: KeyValue): void {
+    this.#deadKeys.set(key, version > 0 || this.#deadKeys.get(key) === true);
+  }
+
   /** Makes the schedules due whose queue is no longer full, or whose runs may have a new outcome. */
   #catchUpWithQueues(after: number): void {
     const { store } = this.#services.member;
@@ -172,12 +177,13 @@ export class ScheduleRunner extends Runner {
     // Any other change of a message only matters as the end of a problem.
     const active = new Set<string>();
     for (const { kv } of changesAfter(store, QUEUES, { after, keyCount: REVISIONS_SEARCHED_MAX }) ?? []) {
-      if (isDeadRun(kv.key)) this.#deadKeys.add(kv.key);
+      if (isDeadRun(kv.key)) this.#noteDeadLetter(kv);
       else if (isScheduledMessage(kv.key)) active.add(nameOfKey("queues", kv.key)!);
     }
-    for (const key of this.#deadKeys) {
+    for (const [key, wasAdded] of this.#deadKeys) {
       changed.add(nameOfKey("queues", key)!);
-      this.#deadIds.add(itemIn(key)!.id);
+      // The deletion of a dead letter is no failure: it may have been retried.
+      if (wasAdded) this.#deadIds.add(itemIn(key)!.id);
     }
     this.#deadKeys.clear();
     if (changed.size + active.size === 0) return;

@@ -318,6 +318,7 @@ test.each([
   await runAfter(HOUR);
   expect((await readSchedule(root, "n"))!.runs!.at(-1)!.outcome).toBe("failed");
   await call(method, `/v1/queues/s/${path}`);
+  await runAfter(0);
   await write(deleteOp(MESSAGES));
   const { runs } = (await call("GET", "/v1/schedules/n")) as { runs: { outcome: string }[] };
   expect(runs.at(-1)!.outcome).toBe(outcome);

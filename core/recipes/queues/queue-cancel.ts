@@ -1,4 +1,5 @@
 /** Removes messages without delivering them. */
+import type { Bytes } from "../../bytes/bytes.ts";
 import { successor } from "../../bytes/bytes.ts";
 import type { KeyValue, Operation } from "../../store/command.ts";
 import type { CallOptions, RecipeContext } from "../client-port.ts";
@@ -15,15 +16,22 @@ const PAGE_KEYS = 1_000;
  * Deletes a message that is delayed, or waits for a retry. No consumer gets it afterwards.
  * @returns false if there is no such message, for example because it has been delivered
  */
-export async function cancelDelayed(context: RecipeContext, name: string, id: string, { signal }: CallOptions = {}): Promise<boolean> {
-  const remove = async ({ key, modRevision }: KeyValue, operations: readonly Operation[]): Promise<boolean> =>
-    (await commit(context, txnOf([modifiedAt(key, modRevision)], [...operations, ...recordOps(context)]), { signal })).succeeded;
+export async function cancelDelayed(context: RecipeContext, name: string, id: string, options: CallOptions = {}): Promise<boolean> {
+  return (await removeDelayed(context, name, id, options)) !== undefined;
+}
+
+/** @internal Like `cancelDelayed`. @returns the key that the message had */
+export async function removeDelayed(context: RecipeContext, name: string, id: string, { signal }: CallOptions): Promise<Bytes | undefined> {
+  const remove = async ({ key, modRevision }: KeyValue, operations: readonly Operation[]): Promise<Bytes | undefined> => {
+    const { succeeded } = await commit(context, txnOf([modifiedAt(key, modRevision)], [...operations, ...recordOps(context)]), { signal });
+    return succeeded ? key : undefined;
+  };
   const delayed = await find(context, name, { statePrefix: STATE.delayed, id, signal });
   if (delayed !== undefined) return remove(delayed, [deleteOp(oneKey(delayed.key))]);
   // A message of a group waits for its retry among those in flight.
   const found = await find(context, name, { statePrefix: STATE.inFlight, id, signal });
   const kv = found && (await readKeys(context, readOf(oneKey(found.key)), { signal })).kvs[0];
-  return kv !== undefined && heldIn(kv.value).held.backoff === true && remove(kv, freed(name, kv.key));
+  return kv !== undefined && heldIn(kv.value).held.backoff === true ? remove(kv, freed(name, kv.key)) : undefined;
 }
 
 /**

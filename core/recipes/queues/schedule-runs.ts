@@ -17,8 +17,8 @@ export interface StoredRun {
   readonly at: number;
   /** Missing if it has no message. */
   readonly id?: string;
-  /** Missing unless it has no message, or that became a dead letter. Other outcomes are read from the queue. */
-  readonly outcome?: "skipped" | "missed" | "failed";
+  /** Missing unless it has no message, or that became a dead letter or was deleted. Other outcomes are read from the queue. */
+  readonly outcome?: "skipped" | "missed" | "failed" | "unknown";
   /**
    * Stored instead of `id`, which depends on the revision of the write: the position of the message in its transaction. Releases before 0.4
    * have copied this field when they ran or stopped the schedule, so it only counts while the next time is the same and there is no problem.

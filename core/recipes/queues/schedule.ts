@@ -277,15 +277,20 @@ export async function recordManualRun(context: RecipeContext, schedule: Schedule
 }
 
 /**
- * Takes back the stored failure of runs whose messages are in the queue again.
+ * Changes the stored outcomes of runs.
+ * @param outcomes by the ID of the message; undefined takes one back
  * @returns false if the schedule was changed since it was read
  */
-export async function reopenRuns(context: RecipeContext, schedule: ScheduleState, ids: readonly string[]): Promise<boolean> {
-  const isRetried = ({ id = "", outcome }: StoredRun): boolean => outcome === "failed" && ids.includes(id);
+export async function setOutcomes(
+  context: RecipeContext,
+  schedule: ScheduleState,
+  outcomes: ReadonlyMap<string, StoredRun["outcome"]>,
+): Promise<boolean> {
+  const differs = ({ id = "", outcome }: StoredRun): boolean => outcomes.has(id) && outcomes.get(id) !== outcome;
   const { runs = [] } = schedule;
-  if (!runs.some(isRetried)) return true;
-  const reopened = ({ outcome: _, ...run }: StoredRun): StoredRun => run;
-  return updateSchedule(context, { ...schedule, runs: runs.map((run) => (isRetried(run) ? reopened(run) : run)) });
+  if (!runs.some(differs)) return true;
+  const changed = ({ outcome: _, ...run }: StoredRun, outcome: StoredRun["outcome"]): StoredRun => (outcome ? { ...run, outcome } : run);
+  return updateSchedule(context, { ...schedule, runs: runs.map((run) => (differs(run) ? changed(run, outcomes.get(run.id!)) : run)) });
 }
 
 /** Reads the schedules in pages, since together they may exceed a member's heap. */

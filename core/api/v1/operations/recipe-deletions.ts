@@ -5,6 +5,7 @@ import { flagParam, nameParam } from "../framework/fields.ts";
 import { operation } from "../framework/operation.ts";
 import { empty } from "../framework/reply.ts";
 import { GROUPS } from "./operation-groups.ts";
+import { endingRuns } from "./queues/listed-runs.ts";
 
 const params = z.object({ name: nameParam });
 
@@ -16,8 +17,9 @@ export const queueDeletion = operation("DELETE", "/v1/queues/{name}", () => ({
   params,
   replies: { 204: { description: "The queue is deleted, or did not exist." } },
   replay: () => empty(204),
-  handle: async ({ params: { name }, context, signal }) => {
-    await deleteQueue(context, name, { signal });
+  handle: async (call) => {
+    const { params, context, signal } = call;
+    await endingRuns(call, params.name, () => deleteQueue(context, params.name, { signal }));
     return empty(204);
   },
 }));

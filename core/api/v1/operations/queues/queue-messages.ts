@@ -6,7 +6,8 @@
  * - Retrying dead letters, or deleting all, must spare those that have died since the first delivery: `FIXED_AT_FIRST_DELIVERY`.
  */
 import * as z from "zod";
-import { cancelDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
+import { isScheduledMessage } from "../../../../recipes/queues/queue-keys.ts";
+import { removeDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
 import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { purgeDead, redriveDead } from "../../../../recipes/queues/queue-state.ts";
 import { afterWrite } from "../../../../recipes/retry.ts";
@@ -18,7 +19,7 @@ import { idempotencyKey } from "../../framework/conditions.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { type Call, operation } from "../../framework/operation.ts";
 import { type Counted, purgeCounted, selectCounted } from "./counted-dead-letters.ts";
-import { reopeningRuns } from "./listed-runs.ts";
+import { endingRuns, failRun, reopeningRuns } from "./listed-runs.ts";
 import { countRetries, releaseRetries } from "./waiting-retries.ts";
 import { removeError, removeStaleErrors } from "../../../../leader/message-errors.ts";
 import { empty, json } from "../../framework/reply.ts";
@@ -162,8 +163,10 @@ const purgeAll = operation("DELETE", `${PATH}/messages`, () => ({
   summary: "Deletes the messages in all states. The queue keeps its limits, its condition and its target.",
   params,
   replies: { 204: { description: "The queue is empty." } },
-  handle: async ({ params: { name }, context, services, signal }) => {
-    await purgeMessages(context, name, { signal });
+  handle: async (call) => {
+    const { context, services, signal } = call;
+    const { name } = call.params;
+    await endingRuns(call, name, () => purgeMessages(context, name, { signal }));
     await afterWrite(() => removeStaleErrors(services, name));
     return empty(204);
   },
@@ -175,8 +178,12 @@ const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
   summary: "Cancels a message that is delayed or waits for a retry. Returns 404 if there is no such message.",
   params: messageParams(),
   replies: { 204: { description: "The message is deleted." } },
-  handle: async ({ params: { name, id }, context, services, signal }) => {
-    if (!(await cancelDelayed(context, name, id, { signal }))) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
+  handle: async (call) => {
+    const { context, services, signal } = call;
+    const { name, id } = call.params;
+    const key = await removeDelayed(context, name, id, { signal });
+    if (key === undefined) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
+    if (isScheduledMessage(key)) await afterWrite(() => failRun(call, name, id));
     await afterWrite(() => removeError(services, name, id));
     return empty(204);
   },
