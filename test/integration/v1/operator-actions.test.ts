@@ -21,6 +21,8 @@ async function addDead(cluster: V1Cluster, ...bodies: string[]): Promise<void> {
   await fail(cluster, "q");
 }
 
+const asRoot = ({ store }: V1Cluster["members"][number]) => ({ auth: { user: "root", revision: store.auth.revision } });
+
 async function timeline(cluster: V1Cluster, name: string): Promise<string[]> {
   const { entries } = await send<ReplyOf<"GET /v1/timeline">>(cluster, "GET", `timeline?name=${name}`, undefined, signIn("root"));
   return entries.map(({ text, by }) => `${text} by ${by?.user}`).toReversed();
@@ -51,6 +53,17 @@ describe.each([
       expect((await timeline(cluster, "q")).slice(1)).toEqual([`had dead letters ${done} by app`]);
     }));
 
+  test("still works after a compaction", () =>
+    V1Cluster.run(async (cluster) => {
+      await addDead(cluster, "a", "b");
+      const counted = await countedPath(cluster);
+      await addDead(cluster, "late");
+      const [member] = cluster.members;
+      await member!.propose({ kind: "compact", revision: (await cluster.client().queue("q").state()).revision }, asRoot(member!));
+      expect(await send(cluster, method, counted)).toEqual({ count: 2 });
+      expect(await listDead(cluster)).toMatchObject([{ body: "late" }]);
+    }));
+
   test("includes a last delivery that had timed out, but none that times out later", () =>
     V1Cluster.run(async (cluster) => {
       const queue = cluster.client().queue("q");
@@ -77,6 +90,34 @@ test("a run by hand during a pause is the last run, and each action is an event 
     expect(await send(cluster, "GET", "schedules/s")).toMatchObject({ runs: [{ outcome: "queued" }, { outcome: "missed" }] });
     expect(await timeline(cluster, "s")).toEqual(["created", "paused", "run by hand", "resumed"].map((done) => `was ${done} by app`));
   }));
+
+describe("the run of a schedule whose message is deleted", () => {
+  async function startRun(cluster: V1Cluster): Promise<void> {
+    await send(cluster, "PUT", "schedules/s", { every: "1h", queue: "q" });
+    await send(cluster, "POST", "schedules/s/run");
+  }
+
+  async function outcome(cluster: V1Cluster): Promise<string> {
+    return (await send<ReplyOf<"GET /v1/schedules/{name}">>(cluster, "GET", "schedules/s")).runs[0]!.outcome;
+  }
+
+  test.each(["queues/q/messages", "queues/q"])("is skipped after DELETE %s", (path) =>
+    V1Cluster.run(async (cluster) => {
+      await startRun(cluster);
+      await send(cluster, "DELETE", path);
+      expect(await outcome(cluster)).toBe("skipped");
+    }),
+  );
+
+  test("has failed if its retry is cancelled", () =>
+    V1Cluster.run(async (cluster) => {
+      await startRun(cluster);
+      const [message] = await cluster.client().queue("q").take();
+      await message!.nack({ delay: "10m" });
+      await send(cluster, "DELETE", `queues/q/delayed/${message!.id}`);
+      expect(await outcome(cluster)).toBe("failed");
+    }));
+});
 
 test("the timeline names who has required a service, and the member whose events it has", () =>
   V1Cluster.run(async (cluster) => {

@@ -4,7 +4,7 @@ import { dueIn, promoteAll } from "../../../../recipes/queues/queue-due.ts";
 import { STATE, itemIn, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { queueState } from "../../../../recipes/queues/queue-state.ts";
 import { deleteOp, keysUnder, readOf, txnOf } from "../../../../recipes/requests.ts";
-import { commit, readKeys } from "../../../../recipes/retry.ts";
+import { commit, isCompacted, readKeys } from "../../../../recipes/retry.ts";
 import type { Compare, KeyValue } from "../../../../store/command.ts";
 import type { Call } from "../../framework/operation.ts";
 
@@ -18,15 +18,22 @@ export interface Counted {
   readonly revision: number;
 }
 
-/** @returns whether a dead letter is among them @throws QuorateError compacted */
-export async function selectCounted(call: QueueCall, { count, revision }: Counted): Promise<(kv: KeyValue) => boolean> {
+/** @returns whether a dead letter is among them */
+export async function selectCounted(call: QueueCall, counted: Counted): Promise<(kv: KeyValue) => boolean> {
+  const ids = new Set(await movedLater(call, counted));
+  return ({ key, modRevision }) => modRevision <= counted.revision || ids.has(itemIn(key)?.id ?? "");
+}
+
+/** The state also counts messages whose last delivery has timed out, which are moved only later. Without the history, those are spared. */
+async function movedLater(call: QueueCall, { count, revision }: Counted): Promise<string[]> {
   const { context, params, signal } = call;
-  const all = keysUnder(queueKey(params.name, STATE.dead));
-  const stored = await readKeys(context, readOf(all, { revision, countOnly: true }), { signal });
-  // The state also counts messages whose last delivery has timed out, which are moved only later.
-  const movedLater = count > stored.count ? await lastDeliveriesAt(call, revision) : [];
-  const ids = new Set(movedLater.slice(0, count - stored.count));
-  return ({ key, modRevision }) => modRevision <= revision || ids.has(itemIn(key)?.id ?? "");
+  try {
+    const stored = await readKeys(context, readOf(keysUnder(queueKey(params.name, STATE.dead)), { revision, countOnly: true }), { signal });
+    return count > stored.count ? (await lastDeliveriesAt(call, revision)).slice(0, count - stored.count) : [];
+  } catch (error) {
+    if (isCompacted(error)) return [];
+    throw error;
+  }
 }
 
 /** IDs of the messages that were in their last delivery at a revision, and have timed out by now. Earliest first. */
