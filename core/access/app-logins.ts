@@ -5,7 +5,7 @@
 import { QuorateError } from "../errors.ts";
 import type { AuthChange } from "../store/auth/auth-change.ts";
 import { type AuthView, ROOT } from "../store/auth/auth-store.ts";
-import { APP_OWNER_ROLE, isAppNamespace } from "./app-namespace.ts";
+import { APP_OWNER_ROLE, APP_USER, isAppNamespace } from "./app-namespace.ts";
 
 const errRefused = (message: string): QuorateError => new QuorateError("failedPrecondition", "conflict", `quorate: ${message}`);
 
@@ -29,6 +29,15 @@ export function checkOwnerRole(auth: AuthView, change: AuthChange): void {
   throw errRefused(
     `without the role ${APP_OWNER_ROLE}, no administrator could sign in to this app. ` +
       "First add a user with a password (quorate user add NAME --force), and grant it the role root",
+  );
+}
+
+/** @throws QuorateError conflict for the user as whom an app runs */
+export function checkNotAppUser(auth: AuthView, name: string): void {
+  if (name !== APP_USER || !isAppNamespace(auth) || auth.user(name) === undefined) return;
+  throw errRefused(
+    `the app and its jobs run as the user ${APP_USER}. To replace its token, use quorate app rotate. ` +
+      "To stop it, use quorate user delete with --force",
   );
 }
 

@@ -88,7 +88,9 @@ export function Users() {
                     onDone={reload}
                   >
                     Roles: {user.roles.join(", ") || "none"}. All tokens of {user.name} become invalid immediately, including scoped tokens
-                    given to others. If an app runs on one of them, the user is not removed.
+                    given to others.{" "}
+                    {user.name === "app" ? "If an app runs as this user" : "If an app runs on a token that this user has issued"}, the user
+                    is not removed.
                   </Confirm>
                 )}
               </td>

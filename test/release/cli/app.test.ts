@@ -156,6 +156,14 @@ describe.each(["a member", ...(workerd === undefined ? [] : ["a Worker"])])("on 
     expect(await statuses(orders, rotated, newMail, whole)).toEqual([200, 200, 401, 401]);
   });
 
+  test("the user of an app is deleted only with --force, and is created again", async () => {
+    const earlier = await app("create userless");
+    expect((await admin("user delete app", "/ns/userless")).stderr).toContain("run as the user app");
+    expect(await statuses(earlier)).toEqual([200]);
+    expect((await admin("user delete app --force", "/ns/userless")).code).toBe(0);
+    expect(await statuses(earlier, await app("create userless"))).toEqual([401, 200]);
+  });
+
   test("a service that is deleted and created again has none of its earlier grants, tokens or secrets", async () => {
     const create = "create again --service mail --allow queues:mail.*:manage";
     const earlier = await app(`${create} --allow kv:cards/*:write`);

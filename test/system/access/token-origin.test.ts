@@ -108,7 +108,7 @@ test("the audit log names who obtained a token", async () => {
 test("a publication names the administrator whose token acts as root", async () => {
   const shop = (await addAdministrator("eve")).in("shop");
   const { token } = await shop.json<{ token: string }>("POST", "/v1/tokens", { allow: ["config:flags:publish"], ttl: "1h" });
-  await new StoreAt(shop.url, token).json("PUT", "/v1/config/flags/color", "red");
+  await new StoreAt(shop.url, token).json("PUT", "/v1/config/flags/color", { red: 255 });
   expect(await shop.json("GET", "/v1/config/flags/.history")).toMatchObject({ publications: [{ by: { user: "eve" } }] });
 });
 

@@ -7,7 +7,7 @@ import { ROOT } from "../../../store/auth/auth-store.ts";
 import { entryOfPermission } from "../../../tokens/role-entries.ts";
 import type { KeyRange } from "../../../store/command.ts";
 import { parseNewEntry, textsOf } from "../../../tokens/entry.ts";
-import { checkOtherAdministrator, checkOwnerRole, checkUsesPasswords } from "../../../access/app-logins.ts";
+import { checkNotAppUser, checkOtherAdministrator, checkOwnerRole, checkUsesPasswords } from "../../../access/app-logins.ts";
 import type { Authenticator } from "../../../access/authenticator.ts";
 import { checkUnscoped } from "../../../access/authorised-member.ts";
 import { isAdministrator } from "../../../access/before-proposing.ts";
@@ -117,7 +117,10 @@ export class AuthService {
   /** The deletion comes first, because it also works in a full store. Repeating the request completes a revocation that has failed. */
   async userDelete({ name }: NameMessage, { force }: Forcing): Promise<HeaderOnly> {
     if (!force) await this.#checkMayResign(name);
-    if (!force && (await this.#mayDelete(name))) await this.#host.checkNoAppDependsOn?.(name);
+    if (!force && (await this.#mayDelete(name))) {
+      checkNotAppUser(this.#member.store.auth, name);
+      await this.#host.checkNoAppDependsOn?.(name);
+    }
     const reply = await this.#change({ op: "userDelete", name }).catch((error: unknown) => {
       if (!isReason(error, "userNotFound")) throw error;
       return undefined;

@@ -34,6 +34,12 @@ export async function secureNamespace(namespace: Cluster): Promise<void> {
   await ensure(namespace, "enable", {});
 }
 
+/** Adds the user of the whole app again if it was deleted. The roles of one that exists stay as they are. */
+export async function restoreAppUser(namespace: Cluster): Promise<void> {
+  const { users = [] } = await namespace.call<{ users?: string[] }>("auth/user/list", {}, REPEATABLE);
+  if (!users.includes(APP_USER)) await ensureUser(namespace, APP_USER, [APP_USER]);
+}
+
 /** Adds a user without a password, and its roles, unless they exist. */
 export async function ensureUser(namespace: Cluster, user: string, roles: readonly string[]): Promise<void> {
   await ensure(namespace, "user/add", { name: user, options: { no_password: true } });

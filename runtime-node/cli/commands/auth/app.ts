@@ -16,7 +16,7 @@ import { Cluster } from "../../../connection/cluster.ts";
 import { pathOf } from "../cluster/namespace.ts";
 import { checkRequirements } from "./app-requirements.ts";
 import { checkServiceFlags, createAdvice, grantService, grantsOf, mayServeJobs, serviceSecret } from "./app-service.ts";
-import { checkIsApp, secureNamespace, signingSecret } from "./app-setup.ts";
+import { checkIsApp, restoreAppUser, secureNamespace, signingSecret } from "./app-setup.ts";
 import { syncCommand } from "./app-sync.ts";
 import { type TokenHolder, WHOLE_APP, issueToken, problemOfToken, userOfToken } from "./app-token.ts";
 import { formatVariables, prepareEnvFile, updateEnvFile } from "./env-file.ts";
@@ -172,7 +172,7 @@ async function findOrCreate(
 
 /** Returns whom the token is for, after adding the grants of `--allow`. */
 async function prepareHolder(namespace: Cluster, name: string, { service, allow }: AppFlags): Promise<TokenHolder> {
-  if (service === undefined) return WHOLE_APP;
+  if (service === undefined) return restoreAppUser(namespace).then(() => WHOLE_APP);
   const grants = await (allow === undefined ? grantsOf(namespace, name, service) : grantService(namespace, service, allow));
   return { user: appUserOf(service), allow: grants };
 }
