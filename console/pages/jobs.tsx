@@ -116,7 +116,19 @@ function Row({ job }: { readonly job: JobSummary }) {
       <td>
         <LastRunOfJob job={job} />
       </td>
-      <td>{isStopped ? "–" : counts.visible > 0 ? "due" : <NextRun ms={nextMs} />}</td>
+      <td>
+        {isStopped ? (
+          "–"
+        ) : counts.held ? (
+          <>
+            waits for <Name text={counts.held.waitsFor} />
+          </>
+        ) : counts.visible > 0 ? (
+          "due"
+        ) : (
+          <NextRun ms={nextMs} />
+        )}
+      </td>
       <Count value={counts.visible + Math.max(0, counts.delayed - counts.retrying)} />
       <Count value={counts.retrying} tone="warn" />
       <Count value={counts.dead} tone="bad" />

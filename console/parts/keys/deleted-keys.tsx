@@ -92,6 +92,7 @@ export function DeletedKeys({ text }: { readonly text: string }) {
                       <RestoreKeys
                         wanted={{ prefix: folders.get(revision)! }}
                         since={revision - 1}
+                        until={revision}
                         what={inText(shown(folders.get(revision)!))}
                         label="Bring its folder back …"
                         onDone={() => setReloads(reloads + 1)}

@@ -11,6 +11,7 @@ import { Nothing, insteadOf } from "../failure.tsx";
 import { Name, inText } from "../name.tsx";
 import { OpenDialog } from "../open-dialog.tsx";
 import { KeyDifference } from "../history/key-difference.tsx";
+import { changesIn, diffCall } from "../history/past.ts";
 import type { Span } from "../history/past.ts";
 import {
   type Plan,
@@ -43,6 +44,8 @@ interface RestoreKeysProps {
   readonly wanted: Selection;
   /** Revision of the earlier state. */
   readonly since: number;
+  /** Only the keys that had changed by this revision. Default: all. */
+  readonly until?: number;
   /** Description of the keys, for the title. */
   readonly what: string;
   readonly label?: string;
@@ -52,12 +55,19 @@ interface RestoreKeysProps {
 export function RestoreKeys({ what, label = "Bring back …", ...rest }: RestoreKeysProps) {
   return (
     <OpenDialog trigger={label} title={`Bring ${what} back?`}>
-      {(close) => <Choices {...rest} close={close} />}
+      {(close) => (rest.until === undefined ? <Choices {...rest} close={close} /> : <ChangedBy {...rest} close={close} />)}
     </OpenDialog>
   );
 }
 
 type PlannedProps = Omit<RestoreKeysProps, "what" | "label"> & { readonly close: () => void };
+
+function ChangedBy({ wanted, ...rest }: PlannedProps) {
+  const call = diffCall(wanted, { from: rest.since, to: rest.until }, "keysOnly");
+  const polled = usePoll((signal) => changesIn(call, signal), Infinity, call.path);
+  if (polled.value === undefined) return insteadOf(polled, "the keys") ?? null;
+  return <Choices wanted={{ ...wanted, only: polled.value.map(({ key }) => key) }} {...rest} />;
+}
 
 /** A folder keeps its newer keys, unless the user asks otherwise. */
 function Choices({ wanted, ...rest }: PlannedProps) {
@@ -131,7 +141,7 @@ function NothingDue({ steps: [first, ...others] }: Pick<Plan, "steps">) {
   if (first === undefined) return <Nothing>All is as it was then.</Nothing>;
   return (
     <Nothing>
-      What has changed is newer, or belongs to leases, locks or queues, and stays.{" "}
+      Nothing can be brought back: what has changed {first.action === "keepNewer" ? "is newer" : "belongs to a lease, a lock or a queue"}.{" "}
       {first.action === "keepLeased" && others.length === 0 && (
         <Link to={`keys/key/${keySegment(first.key)}`}>Restore it with a new time to live</Link>
       )}

@@ -40,10 +40,20 @@ interface ValueProps extends ValueLocation {
   /** Revision of the last change. 0: the value does not exist. */
   readonly revision: number;
   readonly notation: Notation;
+  /** Whether the configuration has no other value. */
+  readonly isLast: boolean;
 }
 
 /** Key of a draft in `drafts`. */
 export const draftPath = (path: string, name: string): string => `config/${path}#${encodeURIComponent(name)}`;
+
+/** Ends the draft of a published value. What the user has typed while the request was on its way becomes an edit of that value. */
+function endDraft(draftId: string, path: string, name: string, sent: EditedText, revision: number): void {
+  const text = drafts.value.get(draftId)?.text ?? sent;
+  setDraft(draftId, undefined);
+  if (text === sent) return;
+  setDraft(draftPath(path, name), { title: `${decodeURIComponent(path)}: ${name}`, text, original: String(sent), base: String(revision) });
+}
 
 /** Shows JSON until the YAML package is loaded. */
 function useText(json: string, notation: Notation): string {
@@ -58,7 +68,7 @@ function useText(json: string, notation: Notation): string {
   return notation === "yaml" && yaml.of === json ? yaml.text : json;
 }
 
-export function ConfigValue({ path, name, value, revision, notation, onDone }: ValueProps) {
+export function ConfigValue({ path, name, value, revision, notation, isLast, onDone }: ValueProps) {
   const now = useMemo(() => (value === undefined ? "" : spacedJson(value)), [value]);
   const text = useText(now, notation);
   const draftId = draftPath(path, name);
@@ -92,7 +102,8 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
               done={`Deleted ${name}.`}
               onDone={onDone}
             >
-              Consumers are notified immediately. You can restore the value with a rollback.
+              Consumers are notified immediately. You can restore the value with a rollback
+              {isLast && ", but only until the history is compacted: a configuration without values keeps no publications"}.
             </Confirm>
           </span>
         )}
@@ -101,7 +112,7 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
         <Code text={text} />
       ) : (
         <>
-          {Number(draft.base) !== revision && (
+          {Number(draft.base) !== revision && revision >= published && (
             <div class="failure" role="alert">
               <WhatHappened
                 name={utf8Encode(prefixOf("config", decodeURIComponent(path)) + segmentOf(name))}
@@ -128,7 +139,8 @@ export function ConfigValue({ path, name, value, revision, notation, onDone }: V
             text={draft.text}
             onText={write}
             onClose={close}
-            onPublished={(at) => {
+            onPublished={(at, sent) => {
+              endDraft(draftId, path, name, sent, at);
               setPublished(at);
               onDone();
             }}
@@ -148,8 +160,8 @@ interface EditorProps extends Pick<ValueLocation, "path"> {
   readonly text: EditedText;
   readonly onText: (text: EditedText) => void;
   readonly onClose: () => void;
-  /** @param revision new revision of the value */
-  readonly onPublished: (revision: number) => void;
+  /** @param revision new revision of the value @param sent the text that was published */
+  readonly onPublished: (revision: number, sent: EditedText) => void;
 }
 
 /** Changes of types that are named. */
@@ -183,10 +195,7 @@ function Editor({ path, name, base, now, text, onText, onClose, onPublished }: E
     // As it was typed: parsing it would round large numbers.
     body: read.json,
   };
-  const onDone = (reply: unknown): void => {
-    onClose();
-    onPublished((reply as { readonly revision: number }).revision);
-  };
+  const onDone = (reply: unknown): void => onPublished((reply as { readonly revision: number }).revision, text);
   const publishing = { label: "Publish", call, done: `Published ${name}.`, onDone };
   return (
     <>
@@ -246,7 +255,10 @@ export function NewValue({ path, taken, onDone }: ValueLocation & { readonly tak
         text={draft.text}
         onText={(text) => setDraft(draftId, { ...draft, text })}
         onClose={close}
-        onPublished={onDone}
+        onPublished={(at, sent) => {
+          endDraft(draftId, path, name, sent, at);
+          onDone();
+        }}
       />
     </section>
   );

@@ -21,6 +21,13 @@ test.each(["", "# nothing", "a: {b:4}", "a:", "- 1\n-"])("a missing value in %j 
   await expect(jsonOf(text)).rejects.toThrow("a value is missing");
 });
 
+test.each([
+  ["1: x\n'1': y", "unique"],
+  ["a: 1\n---\na: 2", "Line 2: a value is one document"],
+])("nothing of %j is dropped", async (text, message) => {
+  await expect(jsonOf(text)).rejects.toThrow(message);
+});
+
 test("null and an empty string can be written", async () => {
   expect(await jsonOf('a: null\nb: ~\nc: ""')).toBe('{"a":null,"b":null,"c":""}');
 });

@@ -11,13 +11,18 @@ const MISSING = "a value is missing. Put a space after each colon, and write nul
 const JSON_TAGS = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|map|seq)$/;
 const NOT_JSON = "JSON has no type for this tag. To store the text, put it in quotes";
 
+/** In JSON, the keys `1` and `'1'` are the same. */
+const isSameKey = (a: object, b: object): boolean => "source" in a && "source" in b && a.source !== "<<" && a.source === b.source;
+
 /** Returns JSON or YAML as JSON, with its numbers as they are written. @throws Error with the position of the problem if it is neither */
 export async function jsonOf(text: string): Promise<string> {
   if (isJson(text)) return text;
   const { LineCounter, parseDocument, visit } = await import("yaml");
   const lineCounter = new LineCounter();
-  const document = parseDocument(withoutJsonComments(text), { lineCounter, merge: true });
-  if (document.errors[0] !== undefined) throw document.errors[0];
+  const document = parseDocument(withoutJsonComments(text), { lineCounter, merge: true, uniqueKeys: isSameKey });
+  const [error] = document.errors;
+  if (error?.code === "MULTIPLE_DOCS") throw new SyntaxError(`Line ${error.linePos?.[0].line}: a value is one document. Remove the ---.`);
+  if (error !== undefined) throw error;
   const refuse = (node: unknown, why: string): never => {
     throw new SyntaxError(`Line ${lineCounter.linePos((node as Node | null)?.range?.[0] ?? 0).line}: ${why}.`);
   };

@@ -153,15 +153,44 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
     expect(await (await fetch(url)).json()).toEqual({ db: "port:5433" });
   });
 
+  test("keeps what is typed while a value of a configuration is being published", async () => {
+    const url = `${server.url}/v1/config/typing/size`;
+    await fetch(url, { method: "PUT", body: "1" });
+    await page.goto(`${server.url}/console/config/typing`);
+    await button("Edit").click();
+    const editor = page.getByRole("textbox", { name: "New value" });
+    await editor.fill("2");
+    await page.route("**/v1/config/typing/size", (route) => editor.fill("3").then(() => route.continue()), { times: 1 });
+    await button("Publish").click();
+    await page.getByText("Published size.").waitFor();
+    expect(await editor.inputValue()).toBe("3");
+    await button("Publish").click();
+    await expect.poll(async () => (await fetch(url)).json()).toBe(3);
+  });
+
   test("brings a deleted folder back beside its newer keys, and counts what it has done", async () => {
     for (const key of ["a", "b", "Übersicht", "brief?ttl=1h"]) await put(`store/${key}`, "old");
-    await fetch(`${server.url}/v1/kv/store/?prefix`, { method: "DELETE" });
-    await put("store/new", "precious");
+    await put("store/~spared", "old");
+    await fetch(`${server.url}/v1/txn`, {
+      method: "POST",
+      body: JSON.stringify({
+        success: [
+          { op: "delete", from: "store/", to: "store/~" },
+          { op: "delete", key: "store/Übersicht" },
+        ],
+      }),
+    });
+    for (const key of ["b", "new", "~spared"]) await put(`store/${key}`, "precious");
     await page.goto(`${server.url}/console/past/deleted/store`);
     await button("Bring its folder back …").first().click();
     await button("Bring back").click();
-    await page.getByText("Brought back 3 keys. Kept 1 newer key. Left out 1 key with a time to live").waitFor();
-    expect([await valueOf("store/a"), await valueOf("store/new")]).toEqual(["old", "precious"]);
+    await page.getByText("Brought back 2 keys. Kept 1 newer key. Left out 1 key with a time to live").waitFor();
+    expect(await Promise.all(["a", "b", "new", "~spared"].map((key) => valueOf(`store/${key}`)))).toEqual([
+      "old",
+      "precious",
+      "precious",
+      "precious",
+    ]);
     await page.goto(`${server.url}/console/keys/search/übersicht`);
     await page.getByRole("link", { name: "store/Übersicht" }).waitFor();
   });
