@@ -135,7 +135,7 @@ export { type JoinOptions, Membership } from "./registry/membership.ts";
 export type { StaleOptions } from "../core/recipes/watch-supervisor.ts";
 export type { RegistrationOptions } from "./registry/registration.ts";
 export type { ConfigEntry, ConfigSnapshot, PublishOptions, SchemaCheck } from "../core/recipes/config/config.ts";
-export { type ConfigStep, NearConfig } from "../core/recipes/config/subscription.ts";
+export { type ConfigStep, NearConfig } from "../core/recipes/config/config-changes.ts";
 export type { Rollout } from "../core/recipes/config/rollout.ts";
 export type { PickOptions, Strategy } from "../core/recipes/registry/picker.ts";
 export { type NodeStatus, type PickNodeOptions, type Picked, Pool, type PoolNode } from "../core/recipes/registry/pools.ts";

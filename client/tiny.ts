@@ -46,7 +46,7 @@ export { announceService, withdrawService } from "./registry/announcement.ts";
 export { requireService, retireService, stopRequiringService } from "./registry/service-statements.ts";
 export { readGroup, watchGroup, whenEmpty, whenGone, whenSize } from "../core/recipes/registry/groups.ts";
 export { readConfig, setConfigSchema } from "../core/recipes/config/config.ts";
-export { subscribeConfig } from "../core/recipes/config/subscription.ts";
+export { subscribeConfig } from "../core/recipes/config/config-changes.ts";
 export { acknowledgeConfig, configHistory, eraseConfigHistory, rollBackConfig } from "./config/config-operations.ts";
 export { whenRolledOut } from "../core/recipes/config/rollout.ts";
 export { pickInstance, pickNode } from "./registry/pick.ts";

@@ -10,7 +10,7 @@ import {
   readConfigEntry,
   setConfigSchema,
 } from "../../core/recipes/config/config.ts";
-import { NearConfig, subscribeDeltas } from "../../core/recipes/config/subscription.ts";
+import { NearConfig, subscribeDeltas } from "../../core/recipes/config/config-changes.ts";
 import { type Rollout, whenRolledOut } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";
 import {

@@ -1,6 +1,6 @@
 /** The decoded values of a subscription. A key whose value is bad keeps its last valid one. */
 import type { Bytes } from "../../core/bytes/bytes.ts";
-import type { ConfigDelta } from "../../core/recipes/config/subscription.ts";
+import type { ConfigDelta } from "../../core/recipes/config/config-changes.ts";
 import { logBadValue } from "../keys/decode.ts";
 import type { ConfigDecoder } from "./config-decoder.ts";
 import { copyOnRead, share } from "./copy-on-read.ts";

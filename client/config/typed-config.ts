@@ -2,7 +2,7 @@
 import type { AsOf, CallOptions, RecipeContext, WatchRequest } from "../../core/recipes/client-port.ts";
 import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import { readConfig } from "../../core/recipes/config/config.ts";
-import { subscribeConfig } from "../../core/recipes/config/subscription.ts";
+import { subscribeConfig } from "../../core/recipes/config/config-changes.ts";
 import { differences } from "../../core/recipes/config/rollback.ts";
 import type { Rollout } from "../../core/recipes/config/rollout.ts";
 import type { Duration } from "../../core/recipes/durations.ts";

@@ -1,7 +1,7 @@
 /** The local copy of a configuration with a schema. See valid-state.ts for the state that it holds. */
 import { type QuorateError, errBadValue } from "../../core/errors.ts";
 import type { CallOptions } from "../../core/recipes/client-port.ts";
-import { NearConfig } from "../../core/recipes/config/subscription.ts";
+import { NearConfig } from "../../core/recipes/config/config-changes.ts";
 import type { StaleOptions } from "../../core/recipes/watch-supervisor.ts";
 import type { TypedSource } from "./config-history.ts";
 import { type StateChoice, chooseState } from "./valid-state.ts";

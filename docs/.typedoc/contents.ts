@@ -176,7 +176,7 @@ export const CONTENTS: readonly PageContents[] = [
     sections: [
       {
         title: "Publishing and reading values",
-        modules: recipe("config|typed-config|typed-near-config|rollout|publications"),
+        modules: recipe("config|config-changes|rollback|typed-config|typed-near-config|rollout|publications"),
         first: ["q.config"],
       },
     ],

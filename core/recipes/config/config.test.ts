@@ -4,7 +4,7 @@ import { RecipeLab } from "../../../test/support/recipes/recipe-lab.ts";
 import { ascii } from "../../bytes/bytes.ts";
 import { overlay } from "../../overlay.ts";
 import { type ConfigSnapshot, configKey, publishConfig, readConfig, readConfigEntry, setConfigSchema } from "./config.ts";
-import { type ConfigStep, NearConfig, newestConfig, subscribeConfig } from "./subscription.ts";
+import { type ConfigStep, NearConfig, newestConfig, subscribeConfig } from "./config-changes.ts";
 import { rollBackConfig } from "./rollback.ts";
 import { putOp, txnOf } from "../requests.ts";
 import { acknowledgeConfig, configRollout, whenRolledOut } from "./rollout.ts";

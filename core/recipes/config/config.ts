@@ -1,7 +1,7 @@
 /**
  * Configuration: clients publish values, one or several at once, and subscribe to them. Values that are published together become visible
  * together. An earlier state can be read until the history is compacted, and after that if it is among the last publications.
- * This file publishes and reads; see also subscription.ts and rollback.ts.
+ * This file publishes and reads; see also config-changes.ts and rollback.ts.
  *
  *     /quorate/config/<name>/<key>             the value: any bytes, usually JSON; see values.ts
  *     /quorate/config/<name>/.schema           a JSON Schema of an object; each value is checked as the property of its key

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { utf8Decode, utf8Encode } from "../../../../core/bytes/utf8.ts";
 import { type ConfigSnapshot, readConfig } from "../../../../core/recipes/config/config.ts";
-import { subscribeConfig } from "../../../../core/recipes/config/subscription.ts";
+import { subscribeConfig } from "../../../../core/recipes/config/config-changes.ts";
 import { printedJson, printedLines } from "../../../import/printed-config.ts";
 import { inOneLine } from "../../../visible-text.ts";
 import { newCommand, onCluster, wholeOf } from "../../client-command.ts";
