@@ -76,7 +76,7 @@ export const PROGRAMS: Readonly<Record<string, (q: sdk.FullClient) => Promise<un
     ];
   },
   "config history": async (q) => {
-    const config = q.config("app");
+    const config = q.config("rolled-back");
     for (const limit of [1, 2]) await config.set("limit", limit);
     const { changed } = await config.rollBack();
     const history = (await config.history()).map(({ set, kept }) => [set, kept]);
@@ -153,7 +153,7 @@ export const PROGRAM_ENTRIES: Readonly<Record<string, readonly string[]>> = {
   "keys with a TTL": ["kv:..:read,write"],
   counters: ["counters:c:manage"],
   config: ["config:app:manage"],
-  "config history": ["config:app:manage"],
+  "config history": ["config:rolled-back:manage"],
   tasks: ["tasks:t:manage"],
   semaphores: ["semaphores:s:manage"],
   schedules: ["schedules:s:manage"],
