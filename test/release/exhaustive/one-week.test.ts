@@ -42,6 +42,8 @@ function inTurn(...calls: Call[]): Call {
   return (...args) => calls[turns++ % calls.length]!(...args);
 }
 
+const PUBLICATION = "Publication of a configuration, without the replaced values";
+
 /** By the first cell of their row in the manual. */
 const KEEPING: Readonly<Record<string, Use>> = {
   "Idempotency key of a queue, topic, counter or configuration": {
@@ -104,6 +106,7 @@ const KEEPING: Readonly<Record<string, Use>> = {
     remove: (q, id) => q.counter(id).delete(),
   },
   "Configuration value": { call: (q, id) => q.config(id).set("a", 1), remove: (q, id) => q.config(id).delete("a") },
+  [PUBLICATION]: { call: (q, id) => q.config(id).set("a", 1), remove: (q, id) => q.config(id).delete("a") },
   Semaphore: { call: async (q, id) => (await q.semaphore(id, 2).acquire()).release(), remove: (q, id) => q.semaphore(id).delete() },
   "Closed barrier": { call: (q, id) => q.barrier(id).close(), remove: (q, id) => q.barrier(id).open() },
   Rendezvous: {
@@ -172,10 +175,10 @@ function readManual(): Map<string, Row> {
   );
 }
 
-/** The keys of the application's one job, the one checkpoint of a store, and the records of at most 500 expired services. */
+/** The keys of the application's one job, the one checkpoint of a store, the one key for the lease of `idempotent`, and the records of at most 500 expired services. */
 const BOUNDED =
   /^\/quorate\/((queues|targets)\/pushed(\/target|\/pushed\/\d+)?|schedules\/nightly|subscription-checkpoint|expired-services\/.*)$/;
-const isBounded = (key: string): boolean => BOUNDED.test(key);
+const isBounded = (key: string): boolean => BOUNDED.test(key) || key.startsWith("idempotent/lease-");
 
 function bytesOf(store: TestStore, keys: readonly string[]): number {
   const values = store.keys();
@@ -230,7 +233,9 @@ test("after a week, recipes have left only what the manual names, with its size,
       const [id, before, atMs] = [newId(), store.keys(), store.time.now];
       await store.run(call(q, id, store));
       await store.advance(1_000);
-      const keys = Object.keys(store.keys()).filter((key) => !(key in before) && !isBounded(key));
+      // One call makes both a value and its publication.
+      const isOfRow = (key: string): boolean => key.startsWith("/quorate/publications/") === (what === PUBLICATION);
+      const keys = Object.keys(store.keys()).filter((key) => !(key in before) && !isBounded(key) && isOfRow(key));
       made.push({ what, id, keys, atMs });
       sizes[what] = Math.max(sizes[what] ?? 0, Math.ceil(bytesOf(store, keys) / STEP_BYTES) * STEP_BYTES);
     }
