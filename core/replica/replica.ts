@@ -12,6 +12,7 @@ import { QuorateError, errBadField, errLeaderChanged, errNotLeader, errStopped }
 import type { Entry, Index, NodeId, SnapshotMeta, Term } from "../raft/types.ts";
 import {
   type Applied,
+  type Command,
   type CommandBody,
   type CommandSession,
   type LeaseId,
@@ -20,6 +21,7 @@ import {
   type Outcome,
   NO_LEASE,
 } from "../store/command.ts";
+import { encodeCommand } from "../store/command-codec.ts";
 import { GENERAL_STATE_VERSION, MINIMUM_STATE_VERSION } from "../store/state-machine-version.ts";
 import type { NamespaceChange } from "../store/namespace-change.ts";
 import type { StateWriter } from "../store/snapshot/snapshot.ts";
@@ -425,11 +427,17 @@ export class Replica implements Member {
   propose<B extends CommandBody>(body: B, attributes?: ProposalAttributes): Promise<Applied<ResultOf<B["kind"]>>> {
     const applied =
       this.#store.rules < MINIMUM_STATE_VERSION
-        ? this.#versionMonitor.raiseToMinimum().then(() => this.#proposeWith(body, attributes ?? {}))
+        ? this.#raiseBefore(body).then(() => this.#proposeWith(body, attributes ?? {}))
         : attributes === undefined
           ? this.#proposals.propose(body)
           : this.#proposeWith(body, attributes);
     return applied as Promise<Applied<ResultOf<B["kind"]>>>;
+  }
+
+  /** A member that has not seen a leader yet may hold many writes here, so they count like forwarded ones. */
+  async #raiseBefore(body: CommandBody): Promise<void> {
+    const { length } = encodeCommand({ ...body, time: 0 } as Command);
+    await this.#leadership.admit(length, () => this.#versionMonitor.raiseToMinimum());
   }
 
   #proposeWith(body: CommandBody, { session, auth, author, checkCredentials }: ProposalAttributes): Promise<Applied> {

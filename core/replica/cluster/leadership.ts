@@ -165,13 +165,21 @@ export class Leadership {
    * @param here resolves to undefined if this member turns out not to lead
    * @throws QuorateError noLeader if no leader was found in time, or too many wait for one; stopped
    */
-  async call(request: unknown, here: () => Promise<unknown>, options: LeaderCallOptions = {}): Promise<unknown> {
+  call(request: unknown, here: () => Promise<unknown>, options: LeaderCallOptions = {}): Promise<unknown> {
     const { contentBytes = 0, checkCredentials } = options;
+    return this.admit(contentBytes, () =>
+      checkCredentials === undefined
+        ? this.#untilAnswered(request, here, options)
+        : this.#options.access.send(checkCredentials, (checked) => this.#untilAnswered(request, here, options, checked)),
+    );
+  }
+
+  /** Charges a request to the memory budget while it waits for a leader. @throws QuorateError noLeader if too many wait for one */
+  async admit<T>(contentBytes: number, wait: () => Promise<T>): Promise<T> {
     if (!this.#hasCapacity(contentBytes)) throw errNoLeader();
     const done = this.#count(contentBytes);
     try {
-      if (checkCredentials === undefined) return await this.#untilAnswered(request, here, options);
-      return await this.#options.access.send(checkCredentials, (checked) => this.#untilAnswered(request, here, options, checked));
+      return await wait();
     } finally {
       done();
     }
