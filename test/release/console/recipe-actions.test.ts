@@ -90,8 +90,10 @@ describe.skipIf(chromiumProgram === undefined)("the pages of recipes", () => {
   test("a queue says that it has more messages, and leads to them", async () => {
     await lab.q.queue("many").putAll(Array.from({ length: 21 }, String));
     await lab.open("queues/many");
-    await lab.page.getByText("the first 20 of 21 messages").getByRole("link").click();
-    await lab.page.waitForURL(/keys\/tree/);
+    const rows = lab.page.locator("[data-message=Next]");
+    await expect.poll(() => rows.count()).toBe(20);
+    await lab.button("More messages").click();
+    await expect.poll(() => rows.count()).toBe(1);
   });
 
   test.each(["queues", "config"])("the list of %s continues after 50 names", async (place) => {
