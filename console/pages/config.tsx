@@ -131,18 +131,7 @@ function Configuration({ name }: { readonly name: string }) {
             const value = byKey.get(key);
             if (value?.isJson === false) return <OtherValue key={key} prefix={prefix} value={value} />;
             const { text, revision = 0 } = value ?? {};
-            return (
-              <ConfigValue
-                key={key}
-                path={path}
-                name={key}
-                value={text}
-                revision={revision}
-                notation={notation}
-                isLast={values.length === 1}
-                onDone={reload}
-              />
-            );
+            return <ConfigValue key={key} path={path} name={key} value={text} revision={revision} notation={notation} onDone={reload} />;
           })
         }
       </Paged>

@@ -40,8 +40,6 @@ interface ValueProps extends ValueLocation {
   /** Revision of the last change. 0: the value does not exist. */
   readonly revision: number;
   readonly notation: Notation;
-  /** Whether the configuration has no other value. */
-  readonly isLast: boolean;
 }
 
 /** Key of a draft in `drafts`. */
@@ -68,7 +66,7 @@ function useText(json: string, notation: Notation): string {
   return notation === "yaml" && yaml.of === json ? yaml.text : json;
 }
 
-export function ConfigValue({ path, name, value, revision, notation, isLast, onDone }: ValueProps) {
+export function ConfigValue({ path, name, value, revision, notation, onDone }: ValueProps) {
   const now = useMemo(() => (value === undefined ? "" : spacedJson(value)), [value]);
   const text = useText(now, notation);
   const draftId = draftPath(path, name);
@@ -102,8 +100,8 @@ export function ConfigValue({ path, name, value, revision, notation, isLast, onD
               done={`Deleted ${name}.`}
               onDone={onDone}
             >
-              Consumers are notified immediately. You can restore the value with a rollback
-              {isLast && ", but only until the history is compacted: a configuration without values keeps no publications"}.
+              Consumers are notified immediately. You can restore the value with a rollback. If no value is left, that works only until the
+              history is compacted.
             </Confirm>
           </span>
         )}
@@ -256,7 +254,8 @@ export function NewValue({ path, taken, onDone }: ValueLocation & { readonly tak
         onText={(text) => setDraft(draftId, { ...draft, text })}
         onClose={close}
         onPublished={(at, sent) => {
-          endDraft(draftId, path, name, sent, at);
+          // With another name, the form already holds the next value.
+          if ((drafts.value.get(draftId)?.name ?? name) === name) endDraft(draftId, path, name, sent, at);
           onDone();
         }}
       />

@@ -166,6 +166,15 @@ describe.skipIf(chromiumProgram === undefined)("the page of a key", () => {
     expect(await editor.inputValue()).toBe("3");
     await button("Publish").click();
     await expect.poll(async () => (await fetch(url)).json()).toBe(3);
+
+    await button("New value").click();
+    const name = page.getByRole("textbox", { name: "Name", exact: true });
+    await name.fill("first");
+    await editor.fill("1");
+    await page.route("**/v1/config/typing/first", (route) => name.fill("second").then(() => route.continue()), { times: 1 });
+    await button("Publish").click();
+    await page.getByText("Published first.").waitFor();
+    expect(await name.inputValue()).toBe("second");
   });
 
   test("brings a deleted folder back beside its newer keys, and counts what it has done", async () => {
