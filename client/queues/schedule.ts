@@ -61,7 +61,10 @@ export interface ScheduleRun {
   at: number;
   /** ID of its message, as in dead letters and the attempts of a target; null if it was left out. */
   id: string | null;
-  /** `finished`: its message was acknowledged. `failed`: it became a dead letter. `skipped`: it was left out, or deleted before its delivery. */
+  /**
+   * `finished`: its message was acknowledged. `failed`: it became a dead letter, or its retry was deleted. `skipped`: it was left out, or
+   * deleted while it was queued. `unknown`: for example, it was deleted while it ran.
+   */
   outcome: "queued" | "running" | "retrying" | "finished" | "failed" | "skipped" | "missed" | "unknown";
 }
 

@@ -73,7 +73,7 @@ const runOut = z.object({
   outcome: z
     .enum(RUN_OUTCOMES)
     .describe(
-      "`finished`: its message was acknowledged. `skipped`: it was left out, or deleted before its delivery. `failed`: it became a dead letter and was not retried, or its job failed after the acknowledgement.",
+      "`finished`: its message was acknowledged. `skipped`: it was left out, or deleted while it was queued. `failed`: it became a dead letter and was not retried, its retry was deleted, or its job failed after the acknowledgement.",
     ),
 });
 
