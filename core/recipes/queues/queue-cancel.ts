@@ -14,14 +14,14 @@ const PAGE_KEYS = 1_000;
 
 /**
  * Deletes a message that is delayed, or waits for a retry. No consumer gets it afterwards.
- * @returns false if there is no such message, for example because it has been delivered
+ * @returns the key that it had; undefined if there is no such message, for example because it has been delivered
  */
-export async function cancelDelayed(context: RecipeContext, name: string, id: string, options: CallOptions = {}): Promise<boolean> {
-  return (await removeDelayed(context, name, id, options)) !== undefined;
-}
-
-/** @internal Like `cancelDelayed`. @returns the key that the message had */
-export async function removeDelayed(context: RecipeContext, name: string, id: string, { signal }: CallOptions): Promise<Bytes | undefined> {
+export async function cancelDelayed(
+  context: RecipeContext,
+  name: string,
+  id: string,
+  { signal }: CallOptions = {},
+): Promise<Bytes | undefined> {
   const remove = async ({ key, modRevision }: KeyValue, operations: readonly Operation[]): Promise<Bytes | undefined> => {
     const { succeeded } = await commit(context, txnOf([modifiedAt(key, modRevision)], [...operations, ...recordOps(context)]), { signal });
     return succeeded ? key : undefined;

@@ -7,7 +7,7 @@
  */
 import * as z from "zod";
 import { isScheduledMessage } from "../../../../recipes/queues/queue-keys.ts";
-import { removeDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
+import { cancelDelayed, deleteDead, purgeMessages } from "../../../../recipes/queues/queue-cancel.ts";
 import { STATE, queueKey } from "../../../../recipes/queues/queue-keys.ts";
 import { purgeDead, redriveDead } from "../../../../recipes/queues/queue-state.ts";
 import { afterWrite } from "../../../../recipes/retry.ts";
@@ -181,7 +181,7 @@ const cancel = operation("DELETE", `${PATH}/delayed/{id}`, () => ({
   handle: async (call) => {
     const { context, services, signal } = call;
     const { name, id } = call.params;
-    const key = await removeDelayed(context, name, id, { signal });
+    const key = await cancelDelayed(context, name, id, { signal });
     if (key === undefined) throw errAbsent(`the delayed message ${JSON.stringify(id)}`, { name, id });
     if (isScheduledMessage(key)) await afterWrite(() => failRun(call, name, id));
     await afterWrite(() => removeError(services, name, id));
