@@ -54,6 +54,8 @@ export class JobsConnection {
   #bindings: object | undefined;
   #processClient: FullClient | undefined;
   #brief: { readonly env: object | undefined; readonly client: FullClient } | undefined;
+  /** Deliveries come in runs for one queue, and deriving its secret costs as much as verifying one. */
+  #derived: { readonly given: unknown; readonly queue: string; readonly secret: string } | undefined;
 
   constructor(connect: (env: object | undefined) => FullClient, name: string, config: JobsConfig) {
     this.#connect = connect;
@@ -111,7 +113,12 @@ export class JobsConnection {
    */
   async targetSecret(queue: string): Promise<string> {
     const env: { QUORATE_SIGNING_SECRET?: unknown } = this.#config.env ?? this.#bindings ?? (globalThis as Globals).process?.env ?? {};
-    return await deriveSecret(this.#config.secret ?? testEnv()?.target?.signingSecret ?? env.QUORATE_SIGNING_SECRET, queue, this.#name);
+    const given = this.#config.secret ?? testEnv()?.target?.signingSecret ?? env.QUORATE_SIGNING_SECRET;
+    const last = this.#derived;
+    if (last?.queue === queue && last.given === given) return last.secret;
+    const secret = await deriveSecret(given, queue, this.#name);
+    this.#derived = { given, queue, secret };
+    return secret;
   }
 
   /** Resolves when `onError` has ended, because a function may be frozen after its response. Never rejects. */

@@ -8,6 +8,7 @@ import {
   REPORT_STATUS,
   formatJobError,
 } from "../../core/recipes/push/job-protocol.ts";
+import { startTimer } from "../../core/recipes/timers.ts";
 import { describeError } from "./describe-error.ts";
 import { prepareEarlyReturn } from "./next-revalidation.ts";
 
@@ -44,6 +45,14 @@ export function respond(request: WithHeaders, result: Result): Response {
   return new Response(error && formatJobError(error), { status, headers });
 }
 
+/** @returns undefined if the run takes longer than `ms` */
+function waitFor(host: Host, run: Promise<Result>, ms: number): Promise<Result | void> {
+  return new Promise((resolve, reject) => {
+    const cancel = startTimer(host, ms, resolve);
+    run.finally(cancel).then(resolve, reject);
+  });
+}
+
 /**
  * Responds to a run that has begun. Frameworks end a request's work when its route returns, so the response is returned before the run ends
  * only if the store needs its headers, or the connection needs a heartbeat.
@@ -57,11 +66,7 @@ export async function respondToRun(
 ): Promise<Response> {
   const finishRequest = wantsReport(request) ? prepareEarlyReturn() : undefined;
   if (finishRequest === undefined) return respond(request, await run);
-  const ended = new AbortController();
-  const end = (): void => ended.abort(null);
-  void run.then(end, end);
-  const waitFor = (result: Promise<Result>, ms: number): Promise<Result | void> => host.sleep(ms, ended.signal).catch(() => result);
-  const quick = await waitFor(run, request.headers.get(EARLY_RESPONSE_HEADER) === "optional" ? HEARTBEAT_MS : HEADERS_AFTER_MS);
+  const quick = await waitFor(host, run, request.headers.get(EARLY_RESPONSE_HEADER) === "optional" ? HEARTBEAT_MS : HEADERS_AFTER_MS);
   if (quick) return respond(request, quick);
 
   // Not in `pull`, which is no longer called once the store has disconnected.
@@ -81,7 +86,7 @@ export async function respondToRun(
     // Many servers send the headers only with the first chunk.
     start: (controller) => controller.enqueue(encoder.encode("\n")),
     pull: async (controller) => {
-      const result = await waitFor(finished, HEARTBEAT_MS);
+      const result = await waitFor(host, finished, HEARTBEAT_MS);
       controller.enqueue(encoder.encode(result ? serialize(id, result) : "\n"));
       if (result) controller.close();
     },

@@ -148,8 +148,9 @@ test("a signature is valid only for its own job, and a deployment without that j
   const jobs = await deploy({ a: job({}, idle), b: job({}, idle) });
   const secretOfA = await store.run(q.queue("jobs.a").target.secret());
   const request = (queue: string): Request => signedDelivery(secretOfA, "", { headers: { "quorate-queue": queue } });
-  const responses = await Promise.all(["jobs.a", "jobs.b", "jobs.c", ""].map((queue) => jobs.fetch(request(queue), { params: {} })));
-  expect(responses.map(({ status }) => status)).toEqual([204, 401, 401, 401]);
+  const statuses = [];
+  for (const queue of ["jobs.a", "jobs.b", "jobs.c", ""]) statuses.push((await jobs.fetch(request(queue), { params: {} })).status);
+  expect(statuses).toEqual([204, 401, 401, 401]);
   const older = await defineJobs({}, { secret }).fetch(request("jobs.a"));
   expect([older.status, older.headers.get("quorate-retry")]).toEqual([404, null]);
 });
@@ -157,10 +158,12 @@ test("a signature is valid only for its own job, and a deployment without that j
 test("a delivery is refused after the signing secret has changed", async () => {
   const handler = vi.fn(idle);
   const jobs = await deploy({ a: job({}, handler) });
-  const request = signedDelivery(await store.run(q.queue("jobs.a").target.secret()), "", { headers: { "quorate-queue": "jobs.a" } });
+  const oldSecret = await store.run(q.queue("jobs.a").target.secret());
+  const deliver = (): Promise<Response> => jobs.fetch(signedDelivery(oldSecret, "", { headers: { "quorate-queue": "jobs.a" } }));
+  expect((await deliver()).status).toBe(204);
   jobs.configure({ secret: `${secret}2` });
-  expect((await jobs.fetch(request)).status).toBe(401);
-  expect(handler).not.toHaveBeenCalled();
+  expect((await deliver()).status).toBe(401);
+  expect(handler).toHaveBeenCalledOnce();
 });
 
 test("a short signing secret is refused", async () => {
