@@ -20,26 +20,20 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore,
       return store.call(callOf<{ ttl: number }>("PUT", `/v1/leases/${id}`, "ttl", undefined, { headers, lane: "renew" }), signal);
     },
     revokeWith: async (id, key, created) => {
-      // After a lost response, a retry finds no key. That must not be reported as a lost hold.
-      let isRetry = false;
-      const onUnknown = (): void => void (isRetry = true);
       const { headers, repeatable } = retriedIfRecognized(host);
-      const guarded = { headers: { ...headers, "quorate-guard": guardOf(key, created) }, repeatable, onUnknown };
+      const guarded = { headers: { ...headers, "quorate-guard": guardOf(key, created) }, repeatable };
       // A release by name keeps a lease that has other keys.
       const [, , kind = "", name] = key.split("/");
       const path = mayBeShared ? `/v1/${ROUTES[kind] ?? kind}/${name}/${id}` : `/v1/leases/${id}`;
-      const sentMs = host.monotonicMs();
       try {
         await store.call(
           callOf("DELETE", path, undefined, undefined, { ...guarded, lane: "release", isCleanUp: !mayBeShared, batchable: true }),
         );
         return true;
       } catch (error) {
-        if (!isReason(error, "staleHolder")) throw error;
-        if (isRetry) return true;
-        // The store has no record of the request, for example because it has no request ID. If the hold ended after the request was sent, a proxy has
-        // duplicated the request. The store counts whole milliseconds.
-        return Number(error.details["endedMs"]) <= Math.ceil(host.monotonicMs() - sentMs);
+        // The repeat of a release that has succeeded gets its recorded reply, so something else has ended the hold.
+        if (isReason(error, "staleHolder")) return false;
+        throw error;
       }
     },
   };

@@ -193,19 +193,20 @@ describe("if any request is lost, repeated or refused, or its reply is lost or c
   });
 });
 
-test("a lock that was taken away is reported as lost, although its release is repeated", async () => {
-  await using store = await startTestStore();
-  const other = store.client().q;
-  for (const take of [(lease: string) => other.store.revoke(lease), () => breakLock(other, "l")]) {
-    const { q, network } = store.client();
-    network.fault = ({ method }) => (method === "DELETE" ? "twice" : "none");
-    const work = q.withLock("l", async ({ lease }) => {
-      await take(lease);
-      await q.host.sleep(100);
-    });
-    await expect(store.run(work)).rejects.toMatchObject({ reason: "sessionLost" });
-  }
-});
+test.for(["none", "twice", "loseRequest", "loseReply"] as const)(
+  "a lock that was taken away just before its release is reported as lost (fault: %s)",
+  async (fault) => {
+    await using store = await startTestStore();
+    const other = store.client().q;
+    for (const take of [(lease: string) => other.store.revoke(lease), () => breakLock(other, "l")]) {
+      const { q, network } = store.client();
+      let releases = 0;
+      network.fault = ({ method }) => (method === "DELETE" && releases++ === 0 ? fault : "none");
+      const work = q.withLock("l", ({ lease }) => take(lease));
+      await expect(store.run(work)).rejects.toMatchObject({ reason: "sessionLost" });
+    }
+  },
+);
 
 test("a forced release that is repeated takes the lock only from the holder that is meant", async () => {
   await using store = await startTestStore();
