@@ -12,7 +12,7 @@ import { type Publisher, type RecordedChange, isOwnRecord, publicationIn, public
 
 /** How many publications that have changed a value a configuration keeps. */
 export const PUBLICATIONS_MAX = 20;
-/** The size of its records together. */
+/** The size of its records together, if the store has enough space. */
 export const KEPT_BYTES_MAX: number = 4 * 2 ** 20;
 /** With those of rewrites, which are small, and of which only the latest for the same keys is kept. */
 const RECORDS_MAX = 200;
@@ -24,6 +24,8 @@ export interface Keeper {
   /** Has access to the records, which a caller with a grant for only some keys lacks. */
   readonly context: RecipeContext;
   readonly by?: Publisher | undefined;
+  /** The size of the records of a configuration together. Default: `KEPT_BYTES_MAX`. */
+  readonly bytesMax?: number;
   /** Whether the store refuses new keys for lack of space. */
   readonly isFull?: () => Promise<boolean>;
 }
@@ -45,7 +47,7 @@ export interface RecordPlan {
 
 /** Reads what a publication replaces, from local data. The transaction must compare `revisions`. */
 export async function planRecord(keeper: Keeper, name: string, changes: readonly KeyChange[], options: CallOptions): Promise<RecordPlan> {
-  const { context, by } = keeper;
+  const { context, by, bytesMax = KEPT_BYTES_MAX } = keeper;
   const { revisions, recorded, values } = await readReplaced(context, changes, options);
   if (recorded.length === 0) return { revisions, writes: [] };
   if ((await keeper.isFull?.()) === true) {
@@ -58,14 +60,14 @@ export async function planRecord(keeper: Keeper, name: string, changes: readonly
   const merged = isRewrite ? await mergeRewrites(context, stored, recorded, options) : undefined;
   const header = { time: Math.floor(context.host.clockMs()), by, changes: merged?.changes ?? recorded };
   const whole = (utf8Encode(`${JSON.stringify(header)}\n`) + values) as Bytes;
-  const isComplete = recorded.every(hasReplacedValue) && whole.length <= KEPT_BYTES_MAX;
+  const isComplete = recorded.every(hasReplacedValue) && whole.length <= bytesMax;
   const value = isComplete ? whole : utf8Encode(`${JSON.stringify({ ...header, changes: recorded.map((one) => one.slice(0, 3)) })}\n`);
   const suffix = ascii(`-${value.length}${isRewrite ? "r" : ""}`);
   // Without its values, the states before this publication are unknown, so the earlier records are of no use.
   const others = { areUseful: stored.areUseful && isComplete, records: stored.records.filter(({ key }) => key !== merged?.key) };
   const writes = [
     ...(merged === undefined ? [] : [deleteOp(oneKey(merged.key))]),
-    ...deleteExcess(name, others, suffix),
+    ...deleteExcess(name, others, bytesMax, suffix),
     appendOp(publicationsPrefix(name), suffix, value),
   ];
   return { revisions, writes };
@@ -79,10 +81,10 @@ export const hasReplacedValue = ([, action, previousRevision, length]: RecordedC
  * Deletes what the transaction of a publication could not foresee: the excess of concurrent publications, and the records of a
  * configuration that no longer has any key. A failure is left to the next publication.
  */
-export async function tidyRecords({ context }: Keeper, name: string): Promise<void> {
+export async function tidyRecords({ context, bytesMax = KEPT_BYTES_MAX }: Keeper, name: string): Promise<void> {
   try {
     await withPermit(context.host, publicationsPrefix(name), async () => {
-      const deletions = deleteExcess(name, await listRecords(context, name, {}));
+      const deletions = deleteExcess(name, await listRecords(context, name, {}), bytesMax);
       if (deletions.length > 0) await context.store.txn(txnOf([], deletions));
     });
   } catch (error) {
@@ -154,18 +156,18 @@ async function mergeRewrites(
 }
 
 /** @param added the suffix of a record that the same transaction adds */
-function deleteExcess(name: string, { records, areUseful }: StoredRecords, added?: Bytes): Operation[] {
+function deleteExcess(name: string, { records, areUseful }: StoredRecords, bytesMax: number, added?: Bytes): Operation[] {
   const keys = records.map(({ key }) => key);
-  const excess = areUseful ? firstExcess(added === undefined ? keys : [added, ...keys]) : keys[0];
+  const excess = areUseful ? firstExcess(added === undefined ? keys : [added, ...keys], bytesMax) : keys[0];
   return excess === undefined ? [] : [deleteOp({ key: publicationsPrefix(name), end: `${excess}\0` as Bytes })];
 }
 
 /** @param keys newest first */
-function firstExcess(keys: readonly Bytes[]): Bytes | undefined {
+function firstExcess(keys: readonly Bytes[], bytesMax: number): Bytes | undefined {
   let [publications, bytes] = [0, 0];
   return keys.find((key, at) => {
     bytes += Number.parseInt(key.slice(key.lastIndexOf("-") + 1));
-    if (publications === PUBLICATIONS_MAX || at === RECORDS_MAX || bytes > KEPT_BYTES_MAX) return true;
+    if (publications === PUBLICATIONS_MAX || at === RECORDS_MAX || bytes > bytesMax) return true;
     if (!key.endsWith("r")) publications++;
     return false;
   });

@@ -1,9 +1,10 @@
-/** The size of the records of idempotency keys, and their share of the quota. */
+/** The size of the records of idempotency keys and of publications, and their share of the quota. */
 import { expect, test } from "vitest";
 import { AuthorisedMember } from "../../../core/access/authorised-member.ts";
 import { judgeRecords, recordBytes } from "../../../core/replica/space/record-space.ts";
 import { senderOf } from "../../../core/api/v1/idempotency/idempotency-key.ts";
 import { sha256 } from "../../../core/bytes/digest.ts";
+import { publicationsPrefix } from "../../../core/recipes/config/publications.ts";
 import { DEDUP_PREFIX } from "../../../core/recipes/dedup.ts";
 import { keysUnder, readOf } from "../../../core/recipes/requests.ts";
 import type { Member } from "../../../core/replica/member.ts";
@@ -41,6 +42,14 @@ async function fillShare(cluster: V1Cluster): Promise<Response> {
     if (!reply.ok) return reply;
   }
 }
+
+test("the kept publications of a configuration do not fill a small store", () =>
+  V1Cluster.run(async (cluster) => {
+    for (const member of cluster.members) setQuota(member, 400_000);
+    for (let n = 0; n < 25; n++)
+      expect((await cluster.request("PUT", "/v1/config/app/page", `"${n}${"x".repeat(19_500)}"`)(0)).status).toBeLessThan(300);
+    expect(cluster.members[0]!.store.range(readOf(keysUnder(publicationsPrefix("app")))).kvs).toHaveLength(1);
+  }));
 
 test("a key takes one record", () =>
   V1Cluster.run(async (cluster) => {

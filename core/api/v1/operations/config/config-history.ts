@@ -7,13 +7,15 @@ import { authorName } from "../../../../access/caller.ts";
 import { contextAs } from "../../../../leader/runner-context.ts";
 import { configPrefix, keyIn } from "../../../../recipes/config/config.ts";
 import { CHANGES_MAX } from "../../../../recipes/config/limits.ts";
-import { type Keeper, PUBLICATIONS_MAX, hasReplacedValue } from "../../../../recipes/config/publication-records.ts";
+import { KEPT_BYTES_MAX, type Keeper, PUBLICATIONS_MAX, hasReplacedValue } from "../../../../recipes/config/publication-records.ts";
 import { type KeptPublication, publicationsPrefix, readPublications } from "../../../../recipes/config/publications.ts";
 import { deleteOp, keysUnder, readOf, recordOps, txnOf } from "../../../../recipes/requests.ts";
 import { commitOnce } from "../../../../recipes/put-at.ts";
 import { readKeys } from "../../../../recipes/retry.ts";
 import { readKey } from "../../../../replica/read-keys.ts";
+import { historyBytes } from "../../../../replica/space/history-budget.ts";
 import { ROOT } from "../../../../store/auth/auth-store.ts";
+import type { StoreView } from "../../../../store/store-view.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
 import { nameParam } from "../../framework/fields.ts";
 import { LazyList, lazyJson } from "../../framework/long-json.ts";
@@ -22,6 +24,9 @@ import { json } from "../../framework/reply.ts";
 import { authorOut, authorToJson } from "../../history/history.ts";
 import { pastChanges } from "../../history/past-changes.ts";
 import { GROUPS } from "../operation-groups.ts";
+
+/** The part of the free space that the publications of one configuration may take. */
+const KEPT_FREE_PART = 1 / 16;
 
 const params = z.object({ name: nameParam });
 
@@ -45,7 +50,15 @@ export function keeperOf({ services, caller, author = caller, request }: Pick<Ca
     if (hasAlarm()) await services.member.readBarrier(); // the alarm may just have been disarmed
     return hasAlarm();
   };
-  return { context: contextAs(services, ROOT), by, isFull };
+  return { context: contextAs(services, ROOT), by, bytesMax: keptBytesMax(services.member.store), isFull };
+}
+
+/** Publications must not fill a store in which the values alone have room. */
+function keptBytesMax(store: StoreView): number {
+  const freeBytes = (store.clusterQuotaBytes?.() ?? Infinity) - store.sizeInUseBytes();
+  // History gives way to writes, so it counts as free. Its size takes a scan on Workers, and matters only when space is short.
+  if (freeBytes * KEPT_FREE_PART >= KEPT_BYTES_MAX) return KEPT_BYTES_MAX;
+  return Math.min(KEPT_BYTES_MAX, (freeBytes + historyBytes(store)) * KEPT_FREE_PART);
 }
 
 /**
