@@ -58,7 +58,8 @@ export function handleMissingValues(engine: Liquid): void {
   }
 }
 
-const COMPARES_MISSING = "a condition compares a missing value. Test for it first, as in {% if a and a < 10 %}, or assign it a default";
+const COMPARES_MISSING =
+  "a condition compares a missing value. Say what it counts as, with {% assign a = a | default: 0 %} before the condition";
 const COMPARES_SIZE =
   "a condition compares the size of an object that has no such field. To count its fields, assign the result of the filter size. " +
   "Otherwise test for the field first, as in {% if a.size and a.size > 10 %}";
