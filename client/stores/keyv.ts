@@ -47,8 +47,10 @@ export function keyvStore(client: Client, prefix: string): KeyvStore {
       );
   };
   const checkSeparator = (method: string): void => {
-    if (!store.namespace && isBarePrefix(prefix))
-      throw errUnsupported(`${method}() cannot tell its keys from others that begin with ${JSON.stringify(prefix)}: end the prefix with /`);
+    if (store.namespace || !isBarePrefix(prefix)) return;
+    const message = `${method}() cannot tell its keys from others that begin with ${JSON.stringify(prefix)}: end the prefix with /`;
+    client.host.warn?.(`keyvStore: ${message}`); // Keyv can swallow the error
+    throw errUnsupported(message);
   };
   const get = async (key: string): Promise<string | undefined> => (await keys.get(nameOf(key)))?.value;
   const store: KeyvStore & { readonly namespace?: string; readonly opts: object } = {

@@ -97,7 +97,11 @@ describe("Keyv", () => {
 
   test("does not clear the keys of a longer prefix", async () => {
     await store.run(client.q.kv.put("user-sessions/a", "1"));
+    const warn = vi.fn();
+    setLogger({ warn, info: () => {} });
+    onTestFinished(() => setLogger(undefined));
     await expect(store.run(keyvStore(client.q, "user").clear())).rejects.toThrow("end the prefix with /");
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining("end the prefix with /"));
     expect(store.keys()).toEqual({ "user-sessions/a": "1" });
   });
 
