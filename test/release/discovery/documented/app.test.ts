@@ -146,7 +146,8 @@ test("a token is the password only of its own user, in its own app, and until it
 });
 
 test("an app refuses to store a password unless it is forced to, and says why one does not sign in", async () => {
-  expect((await asRoot("user add proxy:secret", "/ns/shop")).stderr).toMatch(/this is an app.*quorate app create NAME --service/);
+  const refused = await quorate("user", "add", "proxy:secret", "--user", "root:pw", "--endpoints", `${url}/ns/shop`);
+  expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/this is an app.*quorate app create NAME --service/) });
   expect((await asRoot("user add proxy:secret --force", "/ns/shop")).stderr).toBe("");
   const reply = await fetch(`${url}/ns/shop/v1/services`, { headers: { authorization: `Basic ${btoa("proxy:secret")}` } });
   expect([reply.status, await reply.text()]).toEqual([401, expect.stringContaining("this is an app")]);
