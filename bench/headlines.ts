@@ -24,29 +24,32 @@ const ofApp = (title: string, operation: string, peers: Headline["peers"] = BOTH
   peers,
 });
 
-const READ = ofApp("App reads a key", "get");
-const LOCKED_UPDATE = ofApp("App makes a locked update", "locked update");
-const SEPARATE_CLIENTS: Headline = {
-  title: "16 separate clients write",
-  workload: "put, 16 callers",
+const ofSeparateClients = (title: string, operation: string, peers: Headline["peers"] = BOTH): Headline => ({
+  title,
+  workload: `${operation}, 16 callers`,
   measure: "operations/s",
   detail: LATENCY,
-  peers: BOTH,
-};
+  peers,
+});
 
 /** The bars of the chart. */
 export const HEADLINES: readonly Headline[] = [
-  READ,
+  ofApp("App reads a key", "get"),
   ofApp("App writes a key", "put"),
   ofApp("App takes from a rate limit", "rate limit", ["Redis"]),
-  LOCKED_UPDATE,
+  ofApp("App makes a locked update", "locked update"),
   { title: "App makes a locked update", workload: "app, locked update", measure: RATE_AFTER_IDLE, peers: BOTH },
-  SEPARATE_CLIENTS,
+  ofSeparateClients("16 separate clients write", "put"),
   { title: "Locked update, members 50 ms apart", workload: "distant members, locked update", measure: "ms at the leader", peers: ["etcd"] },
 ];
 
-/** The table of the README: a read, the locked update that it shows, and clients that cannot batch their calls. */
-export const README_HEADLINES: readonly Headline[] = [READ, LOCKED_UPDATE, SEPARATE_CLIENTS];
+/** The table of the README: what edge functions do, which cannot batch their calls. */
+export const README_HEADLINES: readonly Headline[] = [
+  ofSeparateClients("Read a key", "get"),
+  ofSeparateClients("Write a key", "put"),
+  ofSeparateClients("Take from a rate limit", "rate limit", ["Redis"]),
+  ofSeparateClients("Update a key under a lock", "locked update"),
+];
 
 /** The table and its caption. @throws Error if the run lacks a figure */
 export function headlineTable(headlines: readonly Headline[], run: Run): string {

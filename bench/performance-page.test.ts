@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { SMALLER } from "./breadth/table.ts";
-import { HEADLINES, headlineBars } from "./headlines.ts";
+import { HEADLINES, README_HEADLINES, headlineBars } from "./headlines.ts";
 import { completed, withFigures } from "./performance-page.ts";
 import { ratioChart } from "./ratio-chart.ts";
 import type { NamedRow, Run } from "./row.ts";
@@ -46,7 +46,7 @@ test("each system has a column, with a dash where it has no figure", () => {
 test("a run that lacks a workload of the page is refused", () => {
   const run = runOf(row("put", 250));
   expect(() => withFigures(pageOf("put one"), run)).toThrow('the run has no workload "one"');
-  expect(() => withFigures(pageOf("headlines"), run)).toThrow("App reads a key");
+  expect(() => withFigures(pageOf("headlines"), run)).toThrow("Read a key");
 });
 
 test("a new run replaces the figures and the setup", () => {
@@ -90,13 +90,16 @@ test("the table of features has a line for each operation, with both sizes in a 
 });
 
 const appRun = runOf(
-  ...HEADLINES.flatMap(({ workload, measure }) => [of(workload, measure, 200, { Redis: 800 }), of(workload, "median ms", 8, { Redis: 2 })]),
+  ...[...HEADLINES, ...README_HEADLINES].flatMap(({ workload, measure }) => [
+    of(workload, measure, 200, { Redis: 800 }),
+    of(workload, "median ms", 8, { Redis: 2 }),
+  ]),
 );
 
 test("the headlines have a column for each peer, and a later run replaces the caption", () => {
   const page = withFigures(withFigures(pageOf("headlines"), appRun), { ...appRun, machine: "8 cores" });
   expect(page).toContain("| etcd 3.7.4 | Redis 7.0.15 |");
-  expect(page).toContain("| App reads a key | requests/s (median ms) | 200 (8.00) | 100 (100) | **800** (2.00) |");
+  expect(page).toContain("| Read a key | operations/s (median ms) | 200 (8.00) | 100 (100) | **800** (2.00) |");
   expect(page).toContain("|\n\n_One run with rounds of 2 s on 8 cores, with Node 24.0.0._\n\nMore.");
 });
 

@@ -34,7 +34,7 @@ export function production(options: ThroughputOptions): Promise<Row[]> {
     for (const store of stores) await measure(store, "put", { calls: 5 * KEYS });
     const { seconds } = options;
     const rows: Row[] = [];
-    for (const name of ["put", "get", "lock + release", "rate limit"] as const) {
+    for (const name of ["put", "get", "lock + release", "locked update", "rate limit"] as const) {
       const able = stores.filter(({ clients }) => name in clients[0]!);
       for (const store of able) await measure(store, name, WARM_UP);
       rows.push(...(await compareInRounds(`${name}, ${CALLERS} callers`, able, options, (store) => measureWarm(store, name, seconds))));
