@@ -202,7 +202,7 @@ test.for(["none", "twice", "loseRequest", "loseReply"] as const)(
       const { q, network } = store.client();
       let releases = 0;
       network.fault = ({ method }) => (method === "DELETE" && releases++ === 0 ? fault : "none");
-      const work = q.withLock("l", ({ lease }) => take(lease));
+      const work = q.withLock("l", async ({ lease }) => void (await take(lease)));
       await expect(store.run(work)).rejects.toMatchObject({ reason: "sessionLost" });
     }
   },
