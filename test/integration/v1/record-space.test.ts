@@ -43,12 +43,16 @@ async function fillShare(cluster: V1Cluster): Promise<Response> {
   }
 }
 
-test("the kept publications of a configuration do not fill a small store", () =>
+test("the kept publications of all configurations take at most a sixteenth of the quota, and each keeps some", () =>
   V1Cluster.run(async (cluster) => {
-    for (const member of cluster.members) setQuota(member, 400_000);
-    for (let n = 0; n < 25; n++)
-      expect((await cluster.request("PUT", "/v1/config/app/page", `"${n}${"x".repeat(19_500)}"`)(0)).status).toBeLessThan(300);
-    expect(cluster.members[0]!.store.range(readOf(keysUnder(publicationsPrefix("app")))).kvs).toHaveLength(1);
+    for (const member of cluster.members) setQuota(member, 800_000);
+    const names = [..."abcdefgh"];
+    for (let round = 0; round < 12; round++) {
+      for (const name of names) await cluster.request("PUT", `/v1/config/${name}/page`, `"${round}${"x".repeat(2_000)}"`)(0);
+    }
+    const kept = names.map((name) => bytesOf(cluster.members[0]!.store.range(readOf(keysUnder(publicationsPrefix(name)))).kvs));
+    expect(Math.min(...kept)).toBeGreaterThan(2_000);
+    expect(kept.reduce((sum, bytes) => sum + bytes)).toBeLessThan(50_000);
   }));
 
 test("a key takes one record", () =>

@@ -9,11 +9,11 @@ import { configPrefix, keyIn } from "../../../../recipes/config/config.ts";
 import { CHANGES_MAX } from "../../../../recipes/config/limits.ts";
 import { KEPT_BYTES_MAX, type Keeper, PUBLICATIONS_MAX, hasReplacedValue } from "../../../../recipes/config/publication-records.ts";
 import { type KeptPublication, publicationsPrefix, readPublications } from "../../../../recipes/config/publications.ts";
+import { kindPrefix } from "../../../../recipes/names.ts";
 import { deleteOp, keysUnder, readOf, recordOps, txnOf } from "../../../../recipes/requests.ts";
 import { commitOnce } from "../../../../recipes/put-at.ts";
 import { readKeys } from "../../../../recipes/retry.ts";
 import { readKey } from "../../../../replica/read-keys.ts";
-import { historyBytes } from "../../../../replica/space/history-budget.ts";
 import { ROOT } from "../../../../store/auth/auth-store.ts";
 import type { StoreView } from "../../../../store/store-view.ts";
 import type { WatchEvent } from "../../../../store/watch/watcher.ts";
@@ -25,8 +25,8 @@ import { authorOut, authorToJson } from "../../history/history.ts";
 import { pastChanges } from "../../history/past-changes.ts";
 import { GROUPS } from "../operation-groups.ts";
 
-/** The part of the free space that the publications of one configuration may take. */
-const KEPT_FREE_PART = 1 / 16;
+/** The fraction of the quota that the publications of all configurations may take. Unlike history, they do not give way to writes. */
+const KEPT_QUOTA_PART = 1 / 16;
 
 const params = z.object({ name: nameParam });
 
@@ -53,12 +53,13 @@ export function keeperOf({ services, caller, author = caller, request }: Pick<Ca
   return { context: contextAs(services, ROOT), by, bytesMax: keptBytesMax(services.member.store), isFull };
 }
 
-/** Publications must not fill a store in which the values alone have room. */
+/** A configuration gets half of what is left of the share of all publications, so that many configurations divide it evenly. */
 function keptBytesMax(store: StoreView): number {
-  const freeBytes = (store.clusterQuotaBytes?.() ?? Infinity) - store.sizeInUseBytes();
-  // History gives way to writes, so it counts as free. Its size takes a scan on Workers, and matters only when space is short.
-  if (freeBytes * KEPT_FREE_PART >= KEPT_BYTES_MAX) return KEPT_BYTES_MAX;
-  return Math.min(KEPT_BYTES_MAX, (freeBytes + historyBytes(store)) * KEPT_FREE_PART);
+  const shareBytes = (store.clusterQuotaBytes?.() ?? Infinity) * KEPT_QUOTA_PART;
+  const halfOfRest = (usedBytes: number): number => Math.min(KEPT_BYTES_MAX, (shareBytes - usedBytes) / 2);
+  // The estimate reads values on Workers, so it is skipped if even the whole store would leave enough.
+  if (halfOfRest(store.sizeInUseBytes()) === KEPT_BYTES_MAX) return KEPT_BYTES_MAX;
+  return halfOfRest(store.estimateSize(keysUnder(kindPrefix("publications"))).bytes);
 }
 
 /**
