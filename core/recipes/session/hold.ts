@@ -203,8 +203,12 @@ export class Hold {
     if (this.#entered === 0 || --this.#entered > 0) return;
     this.unwatch();
     const wasOver = this.session.over.aborted;
+    const isValid = (): boolean => this.context.host.monotonicMs() < this.validUntil;
+    const wasValid = isValid();
     const wasThere = await leave(this.context, this.#entry).finally(this.#unclaim);
-    if (!wasThere && !wasOver && !this.#mayBeCommitted) this.#lose();
+    // A release that outlasts the session finds no key, although the hold has lasted for the work.
+    const isLate = wasValid && !isValid();
+    if (!wasThere && !wasOver && !isLate && !this.#mayBeCommitted) this.#lose();
   }
 
   /** @internal Releases the hold with a guarded transaction. Unless that succeeds, the hold continues and still needs a `release`. */

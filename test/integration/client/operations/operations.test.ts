@@ -208,6 +208,13 @@ test.for(["none", "twice", "loseRequest", "loseReply"] as const)(
   },
 );
 
+test("a lock is not reported as lost if it expires only while its release is on the way", async () => {
+  await using store = await startTestStore();
+  const { q, network } = store.client();
+  const work = q.withLock("l", { ttl: "2s" }, async () => void (network.latencyMs = () => 2_200));
+  await expect(store.run(work)).resolves.toBeUndefined();
+});
+
 test("a forced release that is repeated takes the lock only from the holder that is meant", async () => {
   await using store = await startTestStore();
   const { q, network } = store.client();
