@@ -31,9 +31,9 @@ export function revokeWithMethod({ host }: RecipeContext, store: OperationStore,
         );
         return true;
       } catch (error) {
-        // The repeat of a release that has succeeded gets its recorded reply, so something else has ended the hold.
-        if (isReason(error, "staleHolder")) return false;
-        throw error;
+        if (!isReason(error, "staleHolder")) throw error;
+        // The repeat of a release gets its recorded reply, or this value if a proxy has removed the request ID.
+        return error.details["endedMs"] === 0;
       }
     },
   };

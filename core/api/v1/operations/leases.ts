@@ -174,7 +174,8 @@ async function endOf(
   const { changes } = await pastChanges({ store, member, services, signal }, oneKey(key), { max: 1, after: Number(created) });
   const [last] = changes;
   if (last?.type !== "delete" || last.kv.modRevision <= member.store.compactedRevision) return {};
-  return { endedMs: Math.max(0, member.time() - member.store.origin(last.kv.modRevision).time) };
+  // 0 is reserved for the repeat of a release.
+  return { endedMs: Math.max(1, member.time() - member.store.origin(last.kv.modRevision).time) };
 }
 
 export const leaseOperations = [grant, renew, get, revoke] as const;
