@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
 import { Cluster } from "./cluster.ts";
 
@@ -12,12 +13,15 @@ async function endpointWith(status: number | undefined): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
-async function servesV1(...statuses: (number | undefined)[]): Promise<boolean> {
-  const endpoints = await Promise.all(statuses.map(endpointWith));
+async function clusterAt(endpoints: string[]): Promise<Cluster> {
   const timeouts = { commandTimeoutMs: 60_000, dialTimeoutMs: 60_000 };
   const cluster = await Cluster.open({ endpoints, ...timeouts, insecureSkipTlsVerify: false, writeOut: "simple", hex: false }, {});
   onTestFinished(() => cluster.close());
-  return cluster.servesV1();
+  return cluster;
+}
+
+async function servesV1(...statuses: (number | undefined)[]): Promise<boolean> {
+  return (await clusterAt(await Promise.all(statuses.map(endpointWith)))).servesV1();
 }
 
 test("servesV1() follows the endpoint that answers", async () => {
@@ -26,4 +30,16 @@ test("servesV1() follows the endpoint that answers", async () => {
 
 test.each([502, 429, undefined])("servesV1() does not take a store for etcd after the status %s", async (status) => {
   await expect(servesV1(status)).rejects.toMatchObject({ code: "unavailable" });
+});
+
+test("concurrent reads of a command without credentials share a request", async () => {
+  const bodies: Promise<string>[] = [];
+  const server = createServer((request, response) => {
+    bodies.push(text(request).finally(() => response.writeHead(403).end()));
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const { kv } = (await clusterAt([`http://127.0.0.1:${(server.address() as AddressInfo).port}`])).client();
+  await Promise.allSettled([kv.get("first"), kv.get("second")]);
+  expect(await bodies[0]).toMatch(/first.*second/);
 });

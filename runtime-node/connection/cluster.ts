@@ -243,6 +243,8 @@ export class Cluster {
       endpoints: endpoints.map((one) => this.#urlOf(one)),
       wire: withCertificateRefusal(wire),
       fetch: endpoints === this.settings.endpoints ? this.#fetch : this.#net.fetch,
+      // Without a token, the client must be told that this `fetch` acts for one user. Otherwise it batches no calls.
+      caller: "command",
       retry: { attemptMs: commandTimeoutMs, attempts },
       ...(whose === undefined ? {} : { token: whose }),
     };
